@@ -97,10 +97,11 @@ def get_max_quantity(line: OrderLine) -> Quantity:
 
 
 def is_price_raised(before: LinePrice, after: LinePrice) -> bool:
-    """Return whether a line's unit price has risen or its allowance has fallen."""
+    """Return whether a line's unit price has risen or its allowance or markdown has fallen."""
     old_price, new_price = (decode_decimal(line.get("unit_price_minor", 0)) for line in (before, after))
     old_allowance, new_allowance = (decode_decimal(line.get("allowance_minor", 0)) for line in (before, after))
-    return new_price > old_price or new_allowance < old_allowance
+    old_markdown, new_markdown = (decode_decimal(line.get("markdown_minor", 0)) for line in (before, after))
+    return new_price > old_price or new_allowance < old_allowance or new_markdown < old_markdown
 
 
 def _set_quantity(line: OrderLine, quantity: Quantity) -> OrderLine:

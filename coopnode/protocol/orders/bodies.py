@@ -40,6 +40,7 @@ class LinePrice(TypedDict, total=False):
     allowance_reason: str
     discounts: list[str]
     list_price_minor: int | str
+    markdown_minor: int | str
     tier_quantity: int
 
 

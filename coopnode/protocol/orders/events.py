@@ -211,6 +211,7 @@ _PRICE_DETAILS = {
     "allowance_reason": validation.text(1, 500),
     "discounts": validation.array(validation.text(1, 200), 1, 8),  # names of the discounts in the unit price
     "list_price_minor": _UNIT_PRICE,  # unit price before discounts
+    "markdown_minor": _UNIT_PRICE,  # like an allowance, but includes tax only if the price does
     "tier_quantity": _COUNT,  # minimum quantity of the applied price tier
 }
 PRICE_FIELDS = frozenset({"unit_price_minor", *_PRICE_DETAILS})
@@ -326,7 +327,7 @@ EVENT_SCHEMAS: dict[
             "guest": validation.boolean,  # requested on behalf of a non-member
             "language": validation.text(2, 35),
             "legal": _LEGAL_TEXTS,  # the seller's texts that the buyer was shown
-            "named_taxes": validation.boolean,  # the buyer's node understands a line's `taxes` and `unshipped`
+            "named_taxes": validation.boolean,  # the buyer's node knows `markdown_minor`, `taxes` and `unshipped`
             "offer": validation.binary(OFFER_ID_BYTES),  # accepts this offer at negotiated prices
             "rfq": _RFQ,  # asks a person for an offer
             "place": records.validate_coordinates,  # approximate destination, for shipping rates

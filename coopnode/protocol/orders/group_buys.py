@@ -216,7 +216,7 @@ def compute_costs(products: Sequence[GroupBuyProduct], total: OrderTotal) -> dic
     sku = ""
     for line in total.lines:
         sku = sku if line.is_deposit else line.quoted["sku"]
-        goods[sku] += max(0, line.gross_minor - line.allowance_minor)
+        goods[sku] += max(0, line.due_minor)
         deposits[sku] += max(0, line.gross_minor) if line.is_deposit else 0
     parts = allocate_by_weight(max(0, total.total_minor - sum(goods.values())), list(goods.values()))
     shipping = dict(zip(goods, parts, strict=True))

@@ -6,12 +6,13 @@ by crediting the item at its old price and invoicing it again. See protocol/spec
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
-from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.orders.amendments import is_price_raised
 from coopnode.protocol.orders.bodies import EventBody, LinePrice, LineTax, QuotedShipping, TaxFields, select_fields
 from coopnode.protocol.orders.models import InvoicedItem, OrderInvoice, OrderState, get_price, replace_price
 from coopnode.protocol.orders.quantities import add_quantities, select_quantities
@@ -95,13 +96,13 @@ def list_invoices_to_credit(order: OrderState) -> list[OrderInvoice]:
 
 def is_repriced(invoiced: LinePrice, current: LinePrice) -> bool:
     """Return whether a line's price has changed in a way that needs a new invoice, and not just a credit note."""
-    old_price, old_allowance = _get_terms(invoiced)
-    price, allowance = _get_terms(current)
-    return price != old_price or allowance < old_allowance
+    return _get_terms(current).price != _get_terms(invoiced).price or is_price_raised(invoiced, current)
 
 
 def _is_reduced(order: OrderState, item: InvoicedItem) -> bool:
-    return _get_terms(order.lines[item.line].quoted)[1] > _get_terms(item.price)[1]
+    current = _get_terms(order.lines[item.line].quoted)
+    invoiced = _get_terms(item.price)
+    return current.allowance > invoiced.allowance or current.markdown > invoiced.markdown
 
 
 def _get_excess(order: OrderState, item: InvoicedItem) -> Quantity:
@@ -114,8 +115,17 @@ def _is_fee_outdated(order: OrderState, invoice: OrderInvoice) -> bool:
     return _get_fee(invoice.open_shipping) != _get_fee(order.shipping_method)
 
 
-def _get_terms(price: LinePrice) -> tuple[ExactNumber, ExactNumber]:
-    return decode_decimal(price["unit_price_minor"]), decode_decimal(price.get("allowance_minor", 0))
+class _Terms(NamedTuple):
+    """The amounts of a `LinePrice`, in minor units."""
+
+    price: ExactNumber
+    allowance: ExactNumber
+    markdown: ExactNumber
+
+
+def _get_terms(price: LinePrice) -> _Terms:
+    amounts = price["unit_price_minor"], price.get("allowance_minor", 0), price.get("markdown_minor", 0)
+    return _Terms(*map(decode_decimal, amounts))
 
 
 def _get_fee(method: QuotedShipping | None) -> tuple[int, bool]:
@@ -153,29 +163,22 @@ def _to_priced_item(order: OrderState, item: InvoicedItem) -> PricedItem:
 
 
 def _price_reduction(order: OrderState, item: InvoicedItem) -> PricedItem:
-    """Return the increase in an invoiced item's allowance as one unit of a line with the item's tax."""
+    """Return what an invoiced item has been discounted by since, as one unit of a line with the item's tax."""
     quoted = order.lines[item.line].quoted
     before, after = (compute_total([line]).lines[0] for line in (_to_priced_item(order, item), (quoted, item.quantity)))
-    price: LinePrice = {"unit_price_minor": after.allowance_minor - before.allowance_minor}
-    return replace_price(quoted, price) | {"base_quantity": 1, "tax_included": True}, 1
+    is_gross = after.tax_included or after.allowance_minor != before.allowance_minor
+    amount_minor = before.due_minor - after.due_minor if is_gross else after.markdown_minor - before.markdown_minor
+    return replace_price(quoted, {"unit_price_minor": amount_minor}) | {"base_quantity": 1, "tax_included": is_gross}, 1
 
 
 def _price_open_items(order: OrderState) -> int:
     """Return the total that a single invoice would have for everything that is invoiced and not credited."""
-    quantities: defaultdict[tuple[int, ExactNumber, ExactNumber], Quantity] = defaultdict(int)
+    merged: dict[tuple[int, _Terms], InvoicedItem] = {}
     for invoice in order.invoices:
         for item in invoice.open_items:
-            quantities[item.line, *_get_terms(item.price)] += item.quantity
-    lines = (
-        (
-            replace_price(
-                order.lines[line].quoted,
-                {"unit_price_minor": encode_decimal(price), "allowance_minor": encode_decimal(allowance)},
-            ),
-            quantity,
-        )
-        for (line, price, allowance), quantity in sorted(quantities.items())
-    )
+            key = item.line, _get_terms(item.price)
+            merged[key] = replace(item, quantity=item.quantity + merged[key].quantity) if key in merged else item
+    lines = (_to_priced_item(order, merged[key]) for key in sorted(merged))
     shipping = next((invoice.open_shipping for invoice in order.invoices if invoice.open_shipping), None)
     return compute_total(lines, shipping, basis=order.tax_basis).total_minor
 

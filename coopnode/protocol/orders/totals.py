@@ -111,10 +111,18 @@ class PricedLine:
     net_minor: int
     """BT-131."""
     gross_minor: int
-    """What the line adds to the total, before its allowance."""
+    """What the line adds to the total, after its markdown and before its allowance."""
     allowance_minor: int = 0
     """What the seller has taken off the line, including tax. Documents show it apart from the line (BG-20)."""
     allowance_net_minor: int = 0
+    """The net amount of the allowance and the markdown together."""
+    markdown_minor: int = 0
+    """What the seller has taken off `amount_minor`, before any tax is added. Documents show it like an allowance."""
+
+    @property
+    def due_minor(self) -> int:
+        """What the buyer pays for the line."""
+        return self.gross_minor - self.allowance_minor
 
     @property
     def tax_included(self) -> bool:
@@ -170,8 +178,9 @@ class TaxedShare(Struct, frozen=True):
     """The name of the shipping method, or the reason for the allowance."""
     tax: TaxRate
     amount_minor: int
-    """The part of the stated amount; it includes tax if that does."""
+    """The part of the stated amount; it includes tax if `tax_included`."""
     net_minor: int
+    tax_included: bool
 
 
 class NamedTaxAmount(Struct, frozen=True):
@@ -313,7 +322,7 @@ def list_quoted_lines(lines: Iterable[QuoteLine]) -> list[PricedItem]:
 def compute_line_amount(
     line: QuoteLine,
     quantity: Quantity,
-    price_field: Literal["unit_price_minor", "allowance_minor"] = "unit_price_minor",
+    price_field: Literal["unit_price_minor", "allowance_minor", "markdown_minor"] = "unit_price_minor",
 ) -> int:
     """Return price x quantity / base quantity for a quote line, rounded half up. It includes tax if the price does."""
     numerator, denominator = decode_decimal(line[price_field]).as_integer_ratio()
@@ -339,9 +348,10 @@ def compute_total(
     priced = {index: ledger.subtract_allowance(line) for index, line in priced.items()}
     priced |= {index: ledger.add_line(*line) for index, line in enumerate(lines) if index not in priced}
     method = shipping or {"fee_minor": 0}
+    is_gross = is_tax_included(method)
     shipping_shares = [
-        TaxedShare(method.get("name", ""), tax, part_minor, ledger.add(tax, part_minor, is_tax_included(method)))
-        for tax, part_minor in _split_by_tax_rate(method["fee_minor"], is_tax_included(method), basis)
+        TaxedShare(method.get("name", ""), tax, part_minor, ledger.add(tax, part_minor, is_gross), is_gross)
+        for tax, part_minor in _split_by_tax_rate(method["fee_minor"], is_gross, basis)
     ]
     subtotals, rounding_minor = ledger.close()
     return OrderTotal(
@@ -387,18 +397,24 @@ class _TaxLedger:
         amount_minor = compute_line_amount(quoted, quantity)
         if not quantity:
             return PricedLine(quoted, quantity, tax, 0, 0, 0)
-        if is_tax_included(quoted):
-            return PricedLine(quoted, quantity, tax, amount_minor, self.add(tax, amount_minor, True), amount_minor)
-        tax_minor = self._line_taxes.add(tax, self.add(tax, amount_minor, False)).tax_minor
-        return PricedLine(quoted, quantity, tax, amount_minor, amount_minor, amount_minor + tax_minor)
+        markdown_minor = 0
+        if "markdown_minor" in quoted and not is_deposit(quoted):
+            markdown_minor = min(compute_line_amount(quoted, quantity, "markdown_minor"), amount_minor)
+        net_minor = self.add(tax, amount_minor, is_tax_included(quoted))
+        gross_minor = amount_minor - markdown_minor
+        if not is_tax_included(quoted):
+            gross_minor += self._line_taxes.add(tax, gross_minor).tax_minor
+        return PricedLine(quoted, quantity, tax, amount_minor, net_minor, gross_minor, markdown_minor=markdown_minor)
 
     def subtract_allowance(self, line: PricedLine) -> PricedLine:
-        """Subtract the allowance of a line that was added. It never exceeds the line."""
-        if "allowance_minor" not in line.quoted:
+        """Subtract the markdown and the allowance of a line that was added. They never exceed the line."""
+        amount_minor = 0
+        if "allowance_minor" in line.quoted:
+            amount_minor = min(compute_line_amount(line.quoted, line.quantity, "allowance_minor"), line.gross_minor)
+        if not (amount_minor or line.markdown_minor):
             return line
-        stated_minor = compute_line_amount(line.quoted, line.quantity, "allowance_minor")
-        amount_minor = min(stated_minor, line.gross_minor)
-        net_minor = -self.add(line.tax, -amount_minor, True) if amount_minor else 0
+        net_minor = -self.add(line.tax, -line.markdown_minor, line.tax_included)
+        net_minor -= self.add(line.tax, -amount_minor, True)
         return replace(line, allowance_minor=amount_minor, allowance_net_minor=net_minor)
 
     def add(self, tax: TaxRate, amount_minor: int, tax_included: bool) -> int:
@@ -425,14 +441,24 @@ class _TaxLedger:
 
 
 def _sum_allowances(lines: Iterable[PricedLine]) -> tuple[TaxedShare, ...]:
-    """Return the allowances of *lines*, summed by reason and tax rate."""
-    sums: dict[tuple[str, TaxRate], tuple[int, int]] = {}
+    """Return the allowances and markdowns of *lines*, summed by reason, tax rate and whether they include tax."""
+    sums: dict[tuple[str, TaxRate, bool], tuple[int, int]] = {}
+
+    def add(line: PricedLine, amount_minor: int, net_minor: int, *, tax_included: bool) -> None:
+        if amount_minor:
+            key = line.quoted.get("allowance_reason", ""), line.tax, tax_included
+            amount_sum, net_sum = sums.get(key, (0, 0))
+            sums[key] = amount_sum + amount_minor, net_sum + net_minor
+
     for line in lines:
-        if line.allowance_minor:
-            key = line.quoted.get("allowance_reason", ""), line.tax
-            amount_minor, net_minor = sums.get(key, (0, 0))
-            sums[key] = amount_minor + line.allowance_minor, net_minor + line.allowance_net_minor
-    return tuple(TaxedShare(*key, *amounts) for key, amounts in sorted(sums.items()))
+        if line.tax_included:
+            add(line, line.markdown_minor + line.allowance_minor, line.allowance_net_minor, tax_included=True)
+        else:
+            add(line, line.markdown_minor, line.markdown_minor, tax_included=False)
+            add(line, line.allowance_minor, line.allowance_net_minor - line.markdown_minor, tax_included=True)
+    return tuple(
+        TaxedShare(reason, tax, *amounts, tax_included) for (reason, tax, tax_included), amounts in sorted(sums.items())
+    )
 
 
 def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[PricedItem]) -> list[tuple[TaxRate, int]]:

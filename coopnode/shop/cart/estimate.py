@@ -211,7 +211,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         exemption_reason=estimate.exemption_reason,
         discount_key=estimate.discount_key.hex(),
         discount_code=estimate.discount_code,
-        discount=build_optional_price(-sum(line.allowance_minor for line in total.lines), currency)
+        discount=build_optional_price(-sum(share.amount_minor for share in total.allowances), currency)
         if estimate.discount_code
         else None,
         discount_error=translate_message(estimate.discount_error or ""),

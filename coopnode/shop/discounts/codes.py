@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import Annotated, cast
 
@@ -27,14 +27,14 @@ from coopnode.protocol.catalog.discounts import DISCOUNT_CODE
 from coopnode.protocol.crypto.discount_codes import NONCE_BYTES, decrypt_terms, encrypt_terms
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.limits import MAX_PRICE_MINOR
-from coopnode.protocol.orders.bodies import QuoteLine
+from coopnode.protocol.orders.bodies import QuoteLine, omit_fields
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import PricedLine, TaxRate, compute_total, list_quoted_lines
+from coopnode.protocol.orders.totals import PricedItem, PricedLine, TaxRate, compute_total, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders.amendments.drafts import price_with_allowance
+from coopnode.shop.orders.amendments.drafts import discount_line
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
@@ -46,7 +46,7 @@ _Time = Annotated[int, Meta(ge=0, le=2**53)]
 
 
 class CodeTerms(Struct, frozen=True):
-    """What anyone who knows a discount code can read. Amounts include tax."""
+    """What anyone who knows a discount code can read. See `has_net_amounts` for whether amounts include tax."""
 
     code: Annotated[str, Meta(pattern=CODE_PATTERN)]
     discount_bp: Annotated[int, Meta(ge=0, le=10_000)]
@@ -56,6 +56,10 @@ class CodeTerms(Struct, frozen=True):
     from_ms: _Time
     until_ms: _Time
     is_used_up: bool = False
+
+    def compute_discount(self, goods_minor: int) -> int:
+        """Return what the code takes off goods of that price."""
+        return min(goods_minor, self.amount_minor + round_half_up(Fraction(goods_minor * self.discount_bp, 10_000)))
 
 
 class OwnCode(Struct, frozen=True):
@@ -76,32 +80,45 @@ def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
 
 
 def apply_code(
-    seller: SellerTerms, key: bytes, lines: Sequence[QuoteLine], currency: str
+    seller: SellerTerms, key: bytes, lines: Sequence[QuoteLine], currency: str, *, can_mark_down: bool = True
 ) -> tuple[str, tuple[QuoteLine, ...]]:
-    """Return the code, and the lines with its discount as allowances. Raises InvalidInputError if it does not apply."""
+    """Return the code, and the lines with its discount. Raises InvalidInputError if it does not apply."""
     terms = find_terms(seller, key)
     if terms is None:
         raise InvalidInputError(UNKNOWN_CODE)
     priced = compute_total(list_quoted_lines(lines)).lines
-    # Where sales tax is added at the till, "10 off" means before tax.
-    is_before_tax = seller.tax_origin.country in REGIONAL_TAX_COUNTRIES
-    weights = [_get_discountable_minor(line, is_before_tax=is_before_tax) for line in priced]
-    _check_terms(terms, goods_minor := sum(weights), currency, seller.now_ms)
+    _check_terms(terms, sum_toward_minimum(seller, list_quoted_lines(lines)), currency, seller.now_ms)
+    is_before_tax = has_net_amounts(seller) if terms.amount_minor else can_mark_down
+    weights = [get_discountable_minor(line, is_before_tax=is_before_tax) for line in priced]
+    goods_minor = sum(weights)
     if not goods_minor and any("discounts" in line for line in lines):
         raise InvalidInputError("The code {name} cannot be combined with your own prices.", name=terms.code)
-    discount_minor = terms.amount_minor + round_half_up(Fraction(goods_minor * terms.discount_bp, 10_000))
-    parts = allocate_by_weight(min(discount_minor, goods_minor), weights) if goods_minor else weights
-    if is_before_tax:
+    parts = allocate_by_weight(terms.compute_discount(goods_minor), weights) if goods_minor else weights
+    if is_before_tax and not can_mark_down:
         parts = list(_add_tax(priced, parts))
+        is_before_tax = False
+    label: QuoteLine = {"allowance_reason": terms.code}
     return terms.code, tuple(
-        cast("QuoteLine", line.quoted | price_with_allowance(line, part_minor) | {"allowance_reason": terms.code})
+        cast("QuoteLine", line.quoted | discount_line(line, part_minor, is_before_tax=is_before_tax) | label)
         if part_minor
         else line.quoted
         for line, part_minor in zip(priced, parts, strict=True)
     )
 
 
-def _get_discountable_minor(line: PricedLine, *, is_before_tax: bool) -> int:
+def has_net_amounts(seller: SellerTerms) -> bool:
+    """Return whether "10 off 50" means before tax, as it does where sales tax is added at the till."""
+    return seller.tax_origin.country in REGIONAL_TAX_COUNTRIES
+
+
+def sum_toward_minimum(seller: SellerTerms, items: Iterable[PricedItem]) -> int:
+    """Return the price, before any discount, that is compared with a code's minimum."""
+    total = compute_total((omit_fields(line, "markdown_minor"), quantity) for line, quantity in items)
+    return sum(get_discountable_minor(line, is_before_tax=has_net_amounts(seller)) for line in total.lines)
+
+
+def get_discountable_minor(line: PricedLine, *, is_before_tax: bool) -> int:
+    """Return the amount of a line that a code applies to."""
     if line.is_deposit or "discounts" in line.quoted:
         return 0
     return line.amount_minor if is_before_tax else line.gross_minor

@@ -90,7 +90,7 @@ def _iter_csv_rows(
     for share in total.allowances:
         amount = format_amount(-share.amount_minor, order.currency)
         reason = escape_csv_formula(share.reason)
-        tax_cells = _format_tax(share.tax, tax_included=True)
+        tax_cells = _format_tax(share.tax, share.tax_included)
         yield *order_cells, DISCOUNT_SKU, reason, "1", amount, amount, order.currency, *tax_cells, "", "", ""
     method = order.shipping_method
     if method is not None and order.has_shipping_fee and is_sold:

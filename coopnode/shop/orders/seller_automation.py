@@ -45,6 +45,7 @@ from coopnode.shop.orders import (
     tax_exemptions,
 )
 from coopnode.shop.orders.amendments import repricing
+from coopnode.shop.orders.amendments.drafts import can_mark_down
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
@@ -253,7 +254,7 @@ def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState,
         return {}
     try:
         require_confirmed(tx, codes.find_terms(terms, key))
-        code, lines = codes.apply_code(terms, key, draft.lines, draft.currency)
+        code, lines = codes.apply_code(terms, key, draft.lines, draft.currency, can_mark_down=can_mark_down(order))
     except InvalidInputError:
         return {"text": automatic_texts.CODE_NOT_APPLIED}
     return {"discount_code": code, "lines": list(lines)}

@@ -83,6 +83,7 @@ TAX_FIELDS = {
 PRICE_DETAILS = {
     "allowance_minor": UNIT_PRICE,
     "allowance_reason": text_field(1, 500),
+    "markdown_minor": UNIT_PRICE,
     "discounts": array_of(1, 8, text_field(1, 200)),
     "list_price_minor": UNIT_PRICE,
     "tier_quantity": integer(1, 10**9),
@@ -369,13 +370,18 @@ def line_amount(line: dict[str, Any], quantity: Any) -> int:
     return round_half_up(Fraction(line["unit_price_minor"]) * Fraction(quantity) / line.get("base_quantity", 1))
 
 
+def marked_down_amount(line: dict[str, Any], quantity: Any) -> int:
+    markdown = 0 if line.get("deposit") else line.get("markdown_minor", 0)
+    return max(0, line_amount(line, quantity) - line_amount(line | {"unit_price_minor": markdown}, quantity))
+
+
 def list_allowances(lines: PricedItems) -> list[int]:
     """Return each line's allowance, which is limited to what the line adds to the total."""
     allowances = []
     exclusive = []
     for line, quantity in lines:
         tax = tax_of(line)
-        value = 0 if line.get("deposit") else line_amount(line, quantity)
+        value = 0 if line.get("deposit") else marked_down_amount(line, quantity)
         if not line.get("tax_included", True):
             exclusive.append((tax, value))
             value += levy_last(exclusive)
@@ -407,7 +413,7 @@ def compute_totals(
 ) -> list[list[Any]]:
     """Return one [category, rate, net, tax, rounding] row per tax category and rate."""
     amounts = [
-        (tax_of(item), item.get("tax_included", True), line_amount(item, quantity))
+        (tax_of(item), item.get("tax_included", True), marked_down_amount(item, quantity))
         for item, quantity in lines
         if quantity
     ]
@@ -594,12 +600,12 @@ def do_cancel(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_to_counter(order, "canceled", select_quantities(order, body, map_lines(order, unshipped)))
 
 
-def terms_of(line: dict[str, Any]) -> tuple[Fraction, Fraction]:
-    return Fraction(line["unit_price_minor"]), Fraction(line.get("allowance_minor", 0))
+def terms_of(line: dict[str, Any]) -> tuple[Fraction, ...]:
+    return tuple(Fraction(line.get(name, 0)) for name in ("unit_price_minor", "allowance_minor", "markdown_minor"))
 
 
-def with_terms(line: dict[str, Any], terms: tuple[Fraction, Fraction]) -> dict[str, Any]:
-    return line | {"unit_price_minor": terms[0], "allowance_minor": terms[1]}
+def with_terms(line: dict[str, Any], terms: tuple[Fraction, ...]) -> dict[str, Any]:
+    return line | {"unit_price_minor": terms[0], "allowance_minor": terms[1], "markdown_minor": terms[2]}
 
 
 def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
@@ -617,7 +623,7 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
         if "price" in change:
             old = terms_of(line["quoted"])
             new = terms_of(change["price"])
-            needs_consent |= new[0] > old[0] or new[1] < old[1]
+            needs_consent |= new[0] > old[0] or new[1] < old[1] or new[2] < old[2]
             line["quoted"] = with_terms(line["quoted"], new)
         quantity = Fraction(change.get("quantity", line["accepted"] - line["canceled"]))
         if quantity == line["accepted"] - line["canceled"]:
@@ -753,8 +759,8 @@ def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
     is_default = "lines" not in body
     creditable: list[Any] = [0] * len(order["lines"])
     for number, (quantity, terms) in invoice["open"].items():
-        price, allowance = terms_of(order["lines"][number]["quoted"])
-        is_whole = not is_default or price != terms[0] or allowance < terms[1]
+        price, allowance, markdown = terms_of(order["lines"][number]["quoted"])
+        is_whole = not is_default or price != terms[0] or allowance < terms[1] or markdown < terms[2]
         creditable[number] = quantity if is_whole else min(quantity, -uninvoiced(order["lines"][number]))
     chosen = select_quantities(order, body, creditable)
     require(bool(invoice["fee"]) or not body.get("includes_shipping"), "limit_exceeded")

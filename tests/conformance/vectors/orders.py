@@ -405,6 +405,8 @@ def build_order_vectors() -> list[Vector]:
     pst = {"place": "CA-BC", "name": "PST", "tax_bp": 700, "exempts_shipping": True}
     texas = [{"place": "US-TX", "tax_bp": rate_bp, "combined": True} for rate_bp in (625, 200)]
     pencil = {"quantity": 1, "unit_price_minor": 110, "tax_included": False}
+    marked_down = pencil | {"unit_price_minor": 10000, "markdown_minor": 1000, "tax_bp": 825}
+    add_total("markdowns", "before tax, and limited to the line", [marked_down, SOAP | {"markdown_minor": 999}])
     canadian = [pencil | {"tax_bp": 500, "taxes": [gst]}, pencil | {"tax_bp": 1200, "taxes": [gst, pst]}]
     add_total("separate taxes", "each is rounded once", canadian)
     add_total("shipping exempt from one tax", "but not from the other", canadian, SHIPPING)

@@ -27,7 +27,7 @@ from tests.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS
 from tests.protocol.orders.total_checks import assert_follows_en_16931
 
 FEE_BP = 150
-AMENDMENTS = ("add", "substitute", "reweigh", "reprice", "discount", "discount", "shipping_fee")
+AMENDMENTS = ("add", "substitute", "reweigh", "reprice", "discount", "markdown", "discount", "shipping_fee")
 OTHER_EVENTS = ("cancel", "shipment", "receive_return", "confirm_payment", "refund", *("invoice", "credit_note") * 3)
 STEPS = st.lists(
     st.tuples(
@@ -69,6 +69,7 @@ def try_amendment(harness: OrderHarness, step: str, number: int, percent: int, c
         "reweigh": {"changes": [{"line": number, "quantity": scale(line.supplied, percent)}]},
         "reprice": {"changes": [{"line": number, "price": price | {"unit_price_minor": changed}}]},
         "discount": {"changes": [{"line": number, "price": price | {"allowance_minor": changed}}]},
+        "markdown": {"changes": [{"line": number, "price": price | {"markdown_minor": changed}}]},
         "shipping_fee": {"shipping": {"fee_minor": 7 * (percent - 1), "tax_included": number % 2 == 0}},
     }
     with suppress(ProtocolError):

@@ -174,7 +174,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "changes": [
             {
                 "line": 0,
-                "price": {"unit_price_minor": 1, "allowance_minor": 1, "allowance_reason": "Wet"},
+                "price": {"unit_price_minor": 1, "allowance_minor": 1, "allowance_reason": "Wet", "markdown_minor": 1},
                 "quantity": 0,
             }
         ],

@@ -23,6 +23,7 @@ def make_line(price_minor: int, *taxes: Any) -> Any:
         ([make_line(110, GST, PST)], 0, {"GST": 6, "PST": 8}),  # 12 % would give 13
         ([make_line(110, GST), make_line(110, GST, PST)], 0, {"GST": 11, "PST": 8}),
         ([make_line(125, STATE, CITY)], 0, {"State": 8, "City": 2}),  # 7.81 and 2.5 would give 11
+        ([make_line(10_000, STATE, CITY) | {"markdown_minor": 1_000}], 0, {"State": 563, "City": 180}),
         ([make_line(10_000, GST, PST)], 1_000, {"GST": 550, "PST": 700}),
         ([make_line(100, STATE), make_line(9_000, GST) | {"unshipped": True}], 1_500, {"State": 100, "GST": 450}),
     ],
@@ -35,7 +36,10 @@ def test_each_tax_is_rounded_by_its_own_rule(lines: list[Any], fee_minor: int, e
 
 @given(NAMED_TAX_LINES, SHIPPING_METHODS)
 def test_totals_equal_the_reference(lines: list[Any], method: Any) -> None:
-    inputs = {"lines": [lines[0] | {"allowance_minor": 500}, *lines[1:]], "shipping_method": method}
+    inputs = {
+        "lines": [lines[0] | {"allowance_minor": 500, "markdown_minor": 70}, *lines[1:]],
+        "shipping_method": method,
+    }
     assert ours.op_order_total(inputs) == reference.op_order_total(inputs)
 
 

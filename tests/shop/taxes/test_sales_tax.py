@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from typing import Any
 
 import pytest
@@ -12,7 +11,6 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.bodies import omit_fields
-from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import customers
 from coopnode.shop.orders.rpc_schemas import CreateOrder
@@ -148,17 +146,6 @@ def test_seller_checks_the_state_against_the_postal_code(
 ) -> None:
     monkeypatch.setattr(customers, "_complete_address", lambda address, _name: replace(address, region="OR"))
     assert buy(texas, "drill", "US 78701")["status"] == "rejected"
-
-
-def test_discount_code_comes_off_before_tax(texas: OrderEnvironment) -> None:
-    context = texas.net["anna"].context
-    context.config = dataclasses.replace(context.config, currency="USD")
-    run(texas, SetDiscountCode, code="TWENTY", amount="20")
-    order = run(
-        texas, CreateOrder, items=[{"sku": "drill", "quantity": 1}], discount_code="TWENTY", customer={"name": "Gil"}
-    )
-    assert [(tax["net"]["minor"], tax["tax"]["minor"]) for tax in order["taxes"]] == [(8_000, 500), (8_000, 160)]
-    assert order["total"]["minor"] == 8_660
 
 
 def test_only_staff_can_apply_a_certificate_to_one_order(columbia: OrderEnvironment) -> None:

@@ -17,6 +17,8 @@ from coopnode.protocol.orders.quantities import add_quantities
 from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 
+DISCOUNT_FIELDS = ("allowance_minor", "allowance_reason", "markdown_minor")
+
 
 def build_event(order: OrderState, draft: OrderState, reason: str = "") -> EventBody | None:
     """Return the `amend` event that turns *order* into *draft*, or None if they do not differ."""
@@ -50,9 +52,17 @@ def set_shipping_fee(order: OrderState, method: ShippingFee) -> OrderState:
     return preview_amendment(order, {"shipping": method})
 
 
-def get_goods_minor(order: OrderState, sku: str = "") -> int:
-    """Return what the buyer pays for all goods or for one SKU, including tax but not deposits."""
-    return sum(line.gross_minor - line.allowance_minor for line in _get_goods(order, sku).values())
+def can_mark_down(order: OrderState) -> bool:
+    """Return whether the buyer's node can take a discount off a net price. Version 0.3 cannot."""
+    return (order.request or {}).get("named_taxes", False)
+
+
+def get_goods_minor(order: OrderState, sku: str = "", *, is_before_tax: bool = False) -> int:
+    """Return what the buyer pays for all goods or for one SKU, without deposits.
+
+    Here and below, *is_before_tax* leaves out the tax that is added to net prices.
+    """
+    return sum(_get_rest_minor(line, is_before_tax=is_before_tax) for line in _get_goods(order, sku).values())
 
 
 def get_max_discount_minor(order: OrderState, sku: str = "") -> int:
@@ -66,16 +76,24 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
     The amount is spread over the goods in proportion to their price, so that each tax rate bears its share, and goods
     that come back are refunded at what was paid for them. The rest comes off the shipping fee.
     """
-    goods = _get_goods(order, sku)
     goods_minor = min(amount_minor, get_goods_minor(order, sku))
     if rest_minor := amount_minor - goods_minor:
         order = set_shipping_fee(order, {"fee_minor": _get_shipping_minor(order) - rest_minor})
-    if not goods_minor:
+    return discount_goods(order, goods_minor, reason, sku)
+
+
+def discount_goods(
+    order: OrderState, amount_minor: int, reason: str, sku: str = "", *, is_before_tax: bool = False
+) -> OrderState:
+    """Return the order with an amount of up to `get_goods_minor` taken off its goods."""
+    if not amount_minor:
         return order
-    parts = allocate_by_weight(goods_minor, [line.gross_minor - line.allowance_minor for line in goods.values()])
+    goods = _get_goods(order, sku)
+    weights = [_get_rest_minor(line, is_before_tax=is_before_tax) for line in goods.values()]
+    parts = allocate_by_weight(amount_minor, weights)
     label: LinePrice = {"allowance_reason": reason} if reason else {}
     prices = {
-        number: price_with_allowance(line, line.allowance_minor + part_minor) | label
+        number: discount_line(line, part_minor, is_before_tax=is_before_tax) | label
         for (number, line), part_minor in zip(goods.items(), parts, strict=True)
         if part_minor
     }
@@ -85,17 +103,23 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
 def remove_discounts(order: OrderState, reason: str = "") -> OrderState:
     """Return the order without any allowances, or without those that have a *reason*."""
     prices = {
-        number: omit_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
+        number: omit_fields(get_price(line.quoted), *DISCOUNT_FIELDS)
         for number, line in enumerate(order.lines)
         if not is_deposit(line.quoted) and reason in ("", line.quoted.get("allowance_reason"))
     }
     return set_prices(order, prices)
 
 
-def price_with_allowance(line: PricedLine, amount_minor: int) -> LinePrice:
-    """Return a line's price fields with an allowance of *amount_minor* for its whole quantity."""
-    unit_minor = round_to_places(amount_minor * line.base_quantity / Fraction(line.quantity), PRICE_PLACES)
-    return get_price(line.quoted) | {"allowance_minor": encode_decimal(unit_minor)}
+def discount_line(line: PricedLine, amount_minor: int, *, is_before_tax: bool) -> LinePrice:
+    """Return a line's price fields with a further *amount_minor* off its whole quantity."""
+    if is_before_tax and not line.tax_included:
+        return get_price(line.quoted) | {"markdown_minor": spread_amount(line, line.markdown_minor + amount_minor)}
+    return get_price(line.quoted) | {"allowance_minor": spread_amount(line, line.allowance_minor + amount_minor)}
+
+
+def spread_amount(line: PricedLine, amount_minor: int) -> int | str:
+    """Return an amount for a line's whole quantity as a price field, which is for its base quantity."""
+    return encode_decimal(round_to_places(amount_minor * line.base_quantity / Fraction(line.quantity), PRICE_PLACES))
 
 
 def build_refund_discount(order: OrderState, refund: Mapping[str, object]) -> EventBody | None:
@@ -117,6 +141,12 @@ def build_refund_discount(order: OrderState, refund: Mapping[str, object]) -> Ev
 def _get_goods(order: OrderState, sku: str) -> dict[int, PricedLine]:
     lines = enumerate(order.total.lines)
     return {n: line for n, line in lines if line.quantity and not line.is_deposit and sku in ("", line.quoted["sku"])}
+
+
+def _get_rest_minor(line: PricedLine, *, is_before_tax: bool) -> int:
+    if is_before_tax and not line.tax_included:
+        return max(0, line.net_minor - line.allowance_net_minor)
+    return line.due_minor
 
 
 def _get_shipping_minor(order: OrderState) -> int:

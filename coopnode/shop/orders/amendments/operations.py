@@ -134,7 +134,10 @@ def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
     if changes.discount_bp:
         if amount_minor or not (0 < changes.discount_bp <= BP_SCALE):
             raise InvalidInputError("Enter the discount either as an amount or as a percentage of up to 100.")
-        amount_minor = round_half_up(Fraction(drafts.get_goods_minor(draft, sku) * changes.discount_bp, BP_SCALE))
+        is_before_tax = drafts.can_mark_down(draft)
+        goods_minor = drafts.get_goods_minor(draft, sku, is_before_tax=is_before_tax)
+        if amount_minor := round_half_up(Fraction(goods_minor * changes.discount_bp, BP_SCALE)):
+            return drafts.discount_goods(draft, amount_minor, changes.reason.strip(), sku, is_before_tax=is_before_tax)
     limit_minor = drafts.get_max_discount_minor(draft, sku)
     if not 0 < amount_minor <= limit_minor:
         raise InvalidInputError(

@@ -17,12 +17,12 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.storage import Transaction
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
-from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, RequestBody, select_fields
+from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, compute_total, is_deposit, is_tax_included, list_quoted_lines
@@ -131,7 +131,7 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
             rest = get_quantities(state)
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
-    if code := _find_unearned_code(mailbox.tx, draft):
+    if code := _find_unearned_code(mailbox, draft):
         draft = drafts.remove_discounts(draft, code)
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
@@ -148,7 +148,7 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     quantities = get_quantities(order)
     messages = []
-    if code := _find_unearned_code(mailbox.tx, order):
+    if code := _find_unearned_code(mailbox, order):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
@@ -168,35 +168,50 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     return messages
 
 
-def _find_unearned_code(tx: Transaction, order: OrderState) -> str:
+def _find_unearned_code(mailbox: MessageBox, order: OrderState) -> str:
     """Return the order's discount code if its goods have fallen below that code's minimum, or else ""."""
-    terms = codes.find_order_terms(tx, order)
-    goods_minor = sum(line.gross_minor for line in order.total.lines if not line.is_deposit)
-    return terms.code if terms and goods_minor < terms.minimum_minor else ""
+    terms = codes.find_order_terms(mailbox.tx, order)
+    if terms is None:
+        return ""
+    seller = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    goods_minor = codes.sum_toward_minimum(seller, ((line.quoted, line.quantity) for line in order.total.lines))
+    return terms.code if goods_minor < terms.minimum_minor else ""
 
 
 def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
     """Give the goods that a draft adds the percentage of the order's discount code."""
     if terms is None or not terms.discount_bp:
         return draft
-    prices = {}
-    for number, (line, before) in enumerate(zip_longest(draft.total.lines, order.total.lines)):
-        added_minor = line.gross_minor - (before.gross_minor if before else 0)
-        if added_minor > 0 and not line.is_deposit and "discounts" not in line.quoted:
-            allowance_minor = line.allowance_minor + added_minor * terms.discount_bp // BP_SCALE
-            prices[number] = drafts.price_with_allowance(line, allowance_minor) | {"allowance_reason": terms.code}
+    is_before_tax = drafts.can_mark_down(order)
+    old, new = (
+        [codes.get_discountable_minor(line, is_before_tax=is_before_tax) for line in state.total.lines]
+        for state in (order, draft)
+    )
+    added = [max(0, after - before) for before, after in zip_longest(old, new, fillvalue=0)]
+    # The percentage is rounded once, as if everything had been ordered together.
+    extra_minor = terms.compute_discount(sum(new)) - terms.compute_discount(sum(new) - sum(added))
+    prices = {
+        number: drafts.discount_line(draft.total.lines[number], part_minor, is_before_tax=is_before_tax)
+        | {"allowance_reason": terms.code}
+        for number, part_minor in enumerate(allocate_by_weight(extra_minor, added))
+        if part_minor
+    }
     return drafts.set_prices(draft, prices)
 
 
 def _restore_amount(terms: codes.CodeTerms, draft: OrderState) -> OrderState:
     """Give added goods the part of a code's fixed amount that removed goods took with them."""
-    quoted = compute_total(list_quoted_lines((draft.quote or {})["lines"])).lines
+    quoted = compute_total(list_quoted_lines((draft.quote or {})["lines"]))
+    is_before_tax = any(line.markdown_minor for line in quoted.lines)
     quoted_minor, current_minor = (
-        sum(line.gross_minor for line in lines if not line.is_deposit) for lines in (quoted, draft.total.lines)
+        sum(codes.get_discountable_minor(line, is_before_tax=is_before_tax) for line in total.lines)
+        for total in (quoted, draft.total)
     )
-    due_minor = sum(line.allowance_minor for line in quoted) * min(current_minor, quoted_minor) // max(quoted_minor, 1)
-    lost_minor = due_minor - sum(line.allowance_minor for line in draft.total.lines)
-    return drafts.add_discount(draft, lost_minor, terms.code) if lost_minor > 0 else draft
+    granted_minor, kept_minor = (
+        sum(share.amount_minor for share in total.allowances) for total in (quoted, draft.total)
+    )
+    due_minor = granted_minor * min(current_minor, quoted_minor) // max(quoted_minor, 1)
+    return drafts.discount_goods(draft, max(0, due_minor - kept_minor), terms.code, is_before_tax=is_before_tax)
 
 
 def _has_new_cancellation(order: OrderState) -> bool:
@@ -217,11 +232,15 @@ def _is_within_tolerance(order: OrderState, number: int, quantity: Quantity) -> 
 
 def _keep_discount_amounts(order: OrderState, draft: OrderState) -> OrderState:
     """Keep an earlier discount from growing with its line's quantity."""
-    prices = {
-        number: drafts.price_with_allowance(after, before.allowance_minor)
-        for number, (before, after) in enumerate(zip(order.total.lines, draft.total.lines, strict=False))
-        if after.allowance_minor > before.allowance_minor
-    }
+    prices = {}
+    for number, (before, after) in enumerate(zip(order.total.lines, draft.total.lines, strict=False)):
+        kept: LinePrice = {}
+        if after.allowance_minor > before.allowance_minor:
+            kept["allowance_minor"] = drafts.spread_amount(after, before.allowance_minor)
+        if after.markdown_minor > before.markdown_minor:
+            kept["markdown_minor"] = drafts.spread_amount(after, before.markdown_minor)
+        if kept:
+            prices[number] = get_price(after.quoted) | kept
     return drafts.set_prices(draft, prices)
 
 
@@ -246,7 +265,7 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
         is_higher = decode_decimal(new["unit_price_minor"]) > decode_decimal(line.quoted["unit_price_minor"])
         has_grown = 0 < before.get(sku, 0) < after[sku]
         if has_same_base and not (is_higher and (has_grown or not can_raise)):
-            allowance = select_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
+            allowance = select_fields(get_price(line.quoted), *drafts.DISCOUNT_FIELDS)
             prices[number] = get_price(new) | allowance
     draft = drafts.set_prices(draft, prices)
     old_method = _find_method(draft, old_quote)
