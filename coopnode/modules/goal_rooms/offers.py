@@ -31,7 +31,8 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem, is_visitor_party
 from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party, make_party_id
-from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
+from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, RequestBody
+from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury.statements import is_central_billing_enabled
 from coopnode.shop.cart import checkout
@@ -62,6 +63,7 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     terms = SellerTerms(tx, context, context.member_id)
     items = list[OfferItem]()
     currency = ""
+    is_net = has_net_prices(get_shop_country(tx, context))
     for row in parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"):
         name = " ".join(require_text(row, "item", Message("Describe your offer.")).split())
         listing = terms.get_listing(name)
@@ -77,7 +79,7 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
             raise InvalidInputError("'{sku}' is taxed as in your catalog. Leave its tax rate empty.", sku=name)
         quantity = decode_decimal(parsing.parse_decimal(get_text(row, "quantity") or "1"))
         sku = name if listing is not None else f"offer-line-{len(items) + 1}"
-        tax_included = tax_bp is None and not has_net_prices(get_shop_country(tx, context))
+        tax_included = tax_bp is None and not is_net
         items.append(OfferItem(sku, quantity, price_minor, name, tax_bp, tax_included, not get_text(form, "shipping")))
     fee_minor, fee_currency = parse_money(fee, currency) if (fee := get_text(form, "shipping")) else (None, currency)
     if fee_currency != currency:
@@ -93,6 +95,7 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         until_ms=last_day_ms + DAY_MS - 1,
         currency=currency,
         shipping_fee_minor=fee_minor,
+        is_shipping_net=is_net,
         payment=_parse_payment(actor, form, currency),
     )
     change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": get_text(form, "text")})
@@ -147,6 +150,16 @@ def decode_quote(item: RoomItem) -> SellerOffer | None:
     return None if is_visitor_party(item.author) else offer
 
 
+def estimate_total(
+    tx: Transaction, context: NodeContext, room: GoalRoom, item: RoomItem, offer: SellerOffer
+) -> OrderTotal:
+    """Return an offer's total with the tax at the buyer's shop. A guest's address is unknown until they accept."""
+    destination: RequestBody = {}
+    if not is_guest_party(room.buyer):
+        destination = SellerTerms(tx, context, get_party_member_id(room.buyer)).tax_origin.to_destination()
+    return offers.estimate_total(SellerTerms(tx, context, get_party_member_id(item.author)), offer, destination)
+
+
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details."""
     tx = actor.mailbox.tx
@@ -163,7 +176,8 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
     seen = get_text(form, "total")
-    total = (offer.compute_total().total_minor, offer.currency)
+    total_minor = estimate_total(tx, context, room, item, offer).total_minor
+    total = (total_minor, offer.currency)
     if seen != format_minor(*total) and parse_money(seen) != total:  # Its author can edit an offer.
         raise InvalidInputError(
             "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
@@ -177,7 +191,7 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         customer["shipping_address"] = address
     elif is_guest and offer.delivery is not None:
         raise InvalidInputError("This offer needs a shipping address.")
-    draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)
+    draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer, total_minor)
     draft = replace(draft, thread_subject=repeatable.thread_subject)
     drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
     token = repeatable.access_token

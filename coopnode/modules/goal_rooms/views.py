@@ -32,7 +32,6 @@ from coopnode.protocol.goal_rooms.models import (
     is_visitor_party,
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 
 MAX_CHAT_MESSAGES = 500
 """Only the latest messages are shown."""
@@ -300,24 +299,22 @@ class _RoomSerializer:
                     number = order.number
                     status = order.status
                     path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
-            total = offer.compute_total()
+            total = offers.estimate_total(self._tx, self._context, self._room, item, offer)
             currency = offer.currency
-            fee_minor = offer.shipping_fee_minor
+            fee_minor = total.total_minor - sum(line.due_minor for line in total.lines)
             yield schemas.RoomOfferSchema(
                 **self._get_common_fields(item),
                 seller=get_party_member_id(item.author).hex(),
                 text=item.get("text", ""),
                 lines=tuple(
                     schemas.OfferLineSchema(
-                        title=line["title"],
-                        quantity=str(line["quantity"]),
-                        total=PriceSchema.from_minor(
-                            compute_total(list_quoted_lines([line]), None).total_minor, currency
-                        ),
+                        title=line.quoted["title"],
+                        quantity=str(line.quoted["quantity"]),
+                        total=PriceSchema.from_minor(line.due_minor, currency),
                     )
-                    for line in offer.lines
+                    for line in total.lines
                 ),
-                shipping=None if fee_minor is None else PriceSchema.from_minor(fee_minor, currency),
+                shipping=None if offer.delivery is None else PriceSchema.from_minor(fee_minor, currency),
                 total=PriceSchema.from_minor(total.total_minor, currency),
                 tax=PriceSchema.from_minor(total.tax_minor, currency),
                 payment_terms=offers.describe_payment(offer),

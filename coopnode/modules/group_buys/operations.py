@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
 from math import ceil
+from typing import cast
 
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
@@ -31,7 +32,7 @@ from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
-from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GroupBuy, GroupBuyProduct, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.totals import BP_SCALE, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -43,6 +44,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.addresses import format_address_line
 from coopnode.shop.orders.quotes import QuoteDraft, compute_quote
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tax_exemptions import apply_tax_to_quote
 
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)
@@ -73,6 +75,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
         raise InvalidInputError("Add a delivery address to your shop profile first.")
     terms = SellerTerms(tx, context, supplier)
     terms.prefetch(row.sku for row in request.products)
+    if address.country and not outside:
+        destination |= cast("RequestBody", customers.build_tax_destination(terms, address, is_pickup=False))
     name = outside.get("name", "")
     freight_bp = parse_percentage(request.max_freight or "0", "max_freight")
     freight_bp = min(BP_SCALE, freight_bp + _get_fee_bp(context)) if outside else 0
@@ -309,12 +313,16 @@ def _build_product(
     participation.check_step(product, *optional)
     if 0 < draft.max_pieces < max(min_pieces - draft.max_extra_pieces, draft.organizer_pieces):
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
+    if not isinstance(seller, str):
+        request: RequestBody = {"items": [[draft.sku, product.min_quantity]], FOR_GROUP_BUY: "", **destination}
+        quote = compute_quote(seller, request, lambda _sku: None, seller.get_discount_buyer(context.member_id))
+        quote = apply_tax_to_quote(seller, request, quote, None)
+        # Price tiers are shown with the tax at the organizer's address.
+        product = replace(product, listing=product.listing | {"tax_bp": quote.lines[0].get("tax_bp", 0)})
+        if not draft.max_piece_price.strip():
+            price_minor = _compute_piece_price(quote, min_pieces)
     if draft.max_piece_price.strip():
         price_minor = parse_price_input(draft.max_piece_price, listing["currency"], "max_piece_price")
-    elif not isinstance(seller, str):
-        request: RequestBody = {"items": [[draft.sku, product.min_quantity]], **destination}
-        buyer = seller.get_discount_buyer(context.member_id)
-        price_minor = _compute_piece_price(compute_quote(seller, request, lambda _sku: None, buyer), min_pieces)
     title = product.title
     if draft.pieces_per_unit > 1:
         title = _("1/{number} of {title}", number=draft.pieces_per_unit, title=title)

@@ -480,9 +480,7 @@ def _build_share_quote(
     context: NodeContext, group_buy: GroupBuy, purchase: OrderTotal, parts: Mapping[str, ProductCost], requested: Pieces
 ) -> QuoteBody:
     """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
-    taxes = {
-        line.quoted["sku"]: select_fields(line.quoted, *TAX_FIELDS) for line in purchase.lines if not line.is_deposit
-    }
+    taxes = {(line.quoted["sku"], line.is_deposit): select_fields(line.quoted, *TAX_FIELDS) for line in purchase.lines}
     lines: list[QuoteLine] = []
     for product in (product for product in group_buy.products if product.sku in parts):
         sku = product.sku
@@ -492,7 +490,8 @@ def _build_share_quote(
             left_bp = int(requested[sku] * (BP_SCALE + product.tolerance_bp) // part.pieces) - BP_SCALE
             piece["weight_tolerance_bp"] = min(product.tolerance_bp, left_bp)
         for line, cost in zip(build_lines(sku, piece, part.pieces), _split_deposit(part), strict=False):
-            lines.append(line | taxes[sku] | {"unit_price_minor": encode_decimal(compute_piece_price(cost))})
+            tax = taxes.get((sku, is_deposit(line)), taxes[sku, False])
+            lines.append(line | tax | {"unit_price_minor": encode_decimal(compute_piece_price(cost))})
     fee_minor = sum(part.shipping_minor for part in parts.values())
     method: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:

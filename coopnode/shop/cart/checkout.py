@@ -92,12 +92,12 @@ class SellerOrderDraft:
     note: str = ""
 
     @classmethod
-    def from_offer(cls, seller: bytes, offer: SellerOffer, *, is_pickup: bool = False) -> SellerOrderDraft:
+    def from_offer(cls, seller: bytes, offer: SellerOffer, max_total_minor: int) -> SellerOrderDraft:
         """Return the order that accepts an offer. It is placed automatically unless the quote has worse terms."""
-        method = PICKUP_METHOD_NAME if is_pickup or offer.delivery is None else DELIVERY_METHOD_NAME
+        method = PICKUP_METHOD_NAME if offer.delivery is None else DELIVERY_METHOD_NAME
         method = NO_SHIPPING_METHOD_NAME if offer.is_intangible else method
         payment, days = (offer.payment["kind"], offer.payment.get("due_days", 0)) if offer.payment else ("", 0)
-        limit = PriceLimit(offer.compute_total(is_pickup=is_pickup).total_minor, offer.currency, method, None, days)
+        limit = PriceLimit(max_total_minor, offer.currency, method, None, days)
         return cls(seller, offer.items, limit, payment_method=payment, offer_id=bytes.fromhex(offer.id))
 
 

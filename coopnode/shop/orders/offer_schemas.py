@@ -9,7 +9,6 @@ from msgspec import Struct
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.orders.bodies import QuotedPayment, QuotedShipping, QuoteLine
 from coopnode.protocol.orders.events import ShippingKind
-from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
 
 DELIVERY_METHOD_NAME = "delivery"
 
@@ -69,7 +68,3 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
             "fee_minor": self.shipping_fee_minor,
         }
         return method | {"tax_included": False} if self.is_shipping_net else method
-
-    def compute_total(self, *, is_pickup: bool = False) -> OrderTotal:
-        """Return the total at the seller's own tax rates. An exemption or the destination can change the tax."""
-        return compute_total(list_quoted_lines(self.lines), None if is_pickup else self.delivery)

@@ -24,9 +24,9 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
-from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
+from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, RequestBody
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.totals import OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import quotes
@@ -34,6 +34,7 @@ from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.orders.tables.offers import OfferRow, OfferTable
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.orders.tax_exemptions import apply_tax
 
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9
@@ -105,6 +106,15 @@ def validate_offer(offer: SellerOffer) -> None:
         raise InvalidInputError("Invalid input: {detail}.", detail=getattr(error, "detail", "'id'")) from error
 
 
+def estimate_total(seller: SellerTerms, offer: SellerOffer, destination: RequestBody) -> OrderTotal:
+    """Return an offer's total with the tax at a destination, or at the seller's shop if that is empty."""
+    is_shipped = offer.delivery is not None
+    draft = quotes.QuoteDraft(offer.currency, tuple(offer.lines), (), (offer.delivery or quotes.NO_SHIPPING,))
+    request = destination | {"named_taxes": True, "requires_shipping": is_shipped}
+    draft = apply_tax(seller, request, draft, None, is_shipped=is_shipped)
+    return compute_total(list_quoted_lines(draft.lines), draft.shipping_methods[0])
+
+
 def check_quantity(quantity: Quantity, *, allow_zero: bool = False) -> None:
     """Raise InvalidInputError unless an order event can state a quantity that the seller has entered."""
     is_in_range = Decimal(quantity).is_finite() and 0 <= quantity <= MAX_QUANTITY and (quantity or allow_zero)
@@ -131,7 +141,8 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
         "tax_included": item.tax_included,
     }
     fields |= {"fulfillment": records.SERVICE} if item.is_service else {}
-    return fields if item.tax_bp is None else fields | {"tax_bp": item.tax_bp}
+    tax_bp = terms.get_default_tax(fields).get("tax_bp") if item.tax_bp is None else item.tax_bp
+    return fields if tax_bp is None else fields | {"tax_bp": tax_bp}
 
 
 def withdraw_offer(tx: Transaction, offer_id: bytes) -> None:

@@ -19,6 +19,7 @@ from coopnode.shop.payments.methods import save_payment_methods
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.shop.users.rpc_schemas import AddUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.shop.taxes.sample_shops import place_in_texas
 from tests.shop.treasury.treasury_coop import set_policy
 from tests.support.rpc import rpc
 
@@ -156,7 +157,7 @@ def test_offer_cannot_be_ordered_by_a_rival_or_after_its_author_has_left(room_en
         loaded = context.database.read(service.resolve_room, context, room)
         offer = offers.decode_quote(loaded.room.items[bytes.fromhex(form["key"])])
         assert offer is not None
-        drafts = [checkout.SellerOrderDraft.from_offer(seller.member_id, offer)]
+        drafts = [checkout.SellerOrderDraft.from_offer(seller.member_id, offer, 10**9)]
         context.database.write(lambda tx: checkout.check_out(tx, context, name, drafts, {}, {}, seat=0))
         room_env.converge(11)
         return [
@@ -308,3 +309,12 @@ def test_offer_keeps_to_a_trade_account(
     room_env.converge(11)
     [offer] = room_env.view_room("bakery", room)["offers"]
     assert (offer["order_status"], f"{days} days" in offer["payment_terms"]) == (status, True)
+
+
+def test_offer_has_net_shipping_and_the_tax_at_the_buyers_address(room_env: RoomEnvironment) -> None:
+    place_in_texas(room_env.net, "solar", "bakery")
+    room = room_env.open_room("bakery", "solar")
+    offer = make_offer(room_env, room, "Panel: 100 USD", shipping="10")
+    assert offer["total"] == "120.01 USD"
+    room_env.perform("bakery", room, "accept_offer", offer)
+    assert get_sale(room_env, room)["total"]["minor"] == 12_001

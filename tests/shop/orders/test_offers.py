@@ -12,6 +12,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.shop.cart import checkout
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import offers
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
@@ -40,7 +41,9 @@ def make_offer(shop: OrderEnvironment, items: list[OfferItem] = ITEMS, **terms: 
 
 def accept(shop: OrderEnvironment, offer: SellerOffer, token: str, seat: int = 0) -> Any:
     context = shop.net["bert"].context
-    draft = checkout.SellerOrderDraft.from_offer(shop.net["anna"].member_id, offer)
+    seller = shop.net["anna"].member_id
+    total = context.database.read(lambda tx: offers.estimate_total(SellerTerms(tx, context, seller), offer, {}))
+    draft = checkout.SellerOrderDraft.from_offer(seller, offer, total.total_minor)
     customer = CUSTOMER | {"email": "clara@example.org"}
     context.database.write(lambda tx: checkout.check_out(tx, context, token, [draft], customer, {}, seat=seat))
     shop.post.deliver_all()

@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.common.i18n import to_date
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
@@ -18,7 +19,9 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, SetTaxRate
+from tests.support.members import InMemoryCoop
 from tests.support.order_environment import OrderEnvironment, create_environment, run
+from tests.support.rpc import rpc
 
 HEADER = "Country code,State code,Postcode / ZIP,City,Rate %,Tax name,Priority,Compound,Shipping,Tax class\n"
 TEXAS_RATES = f"""{HEADER}US,TX,*,*,6.2500,State,1,0,1,
@@ -103,3 +106,10 @@ def invoice(env: OrderEnvironment, where: str) -> layout.DocumentLayout:
 def get_day(env: OrderEnvironment, offset: int) -> str:
     context = env.net["anna"].context
     return str(to_date(context.env.now_ms() + offset * DAY_MS, context.config.zone))
+
+
+def place_in_texas(net: InMemoryCoop, seller: str, buyer: str) -> None:
+    """Move a seller to Austin, which has 8.25 %, and a buyer to Spokane, which has 9.1 %."""
+    for name, address in ((seller, "1 Main St, Austin, TX 78701"), (buyer, "2 Oak St, Spokane, WA 99201")):
+        net.run_operation(name, rpc(SetProfile), profile={"name": name, "country": "US", "address": address})
+    net.run_operation(seller, rpc(ImportTaxRates), text=TEXAS_RATES)
