@@ -40,12 +40,7 @@ def build_pricing(
         return {}
     bounds = sorted(tiers)[: _MAX_TIERS + 1]
     amounts = [tiers[bound] for bound in bounds]
-    if (
-        tax_included is False
-        and tax_bp
-        and prices_include_tax(currency)
-        and (gross := _recover_gross_prices(amounts, tax_bp))
-    ):
+    if tax_included is False and tax_bp and (gross := _recover_gross_prices(amounts, tax_bp, currency)):
         amounts = gross
         tax_included = True
     scale = _find_scale(amounts, currency)
@@ -65,21 +60,28 @@ def prices_include_tax(currency: str) -> bool:
     return currency not in ("USD", "CAD")
 
 
-def to_net_price(gross_minor: int, tax_bp: int | str) -> Fraction:
+def to_net_price(gross_minor: int, tax_bp: int | str, currency: str) -> Fraction:
     """Return a net price in minor units with enough decimals, at least two, to recover the gross price from it."""
     exact = Fraction(gross_minor * _BP_SCALE) / (_BP_SCALE + Fraction(tax_bp))
-    rounded = (Fraction(round_half_up(exact * 10**places), 10**places) for places in range(2, 9))
+    rounded = (
+        Fraction(round_half_up(exact * 10**places), 10**places) for places in range(_get_net_places(currency), 9)
+    )
     return next(net for net in rounded if net == exact or net.denominator != 1)
 
 
-def _recover_gross_prices(net_prices: list[Fraction], tax_bp: int | str) -> list[Fraction]:
+def _get_net_places(currency: str) -> int:
+    """Where prices are usually net, it takes more decimals to show that one was calculated from a gross price."""
+    return 2 if prices_include_tax(currency) else 6
+
+
+def _recover_gross_prices(net_prices: list[Fraction], tax_bp: int | str, currency: str) -> list[Fraction]:
     """Return the gross prices behind net prices with fractions of a minor unit (233.64 at 7 % is 250), or []."""
     if all(net.denominator == 1 for net in net_prices):
         return []
     factor = 1 + Fraction(tax_bp) / _BP_SCALE
     gross_prices = [Fraction(round(net * factor)) for net in net_prices]
     errors = (abs(gross / factor - net) for gross, net in zip(gross_prices, net_prices, strict=True))
-    return gross_prices if max(errors) <= Fraction(1, 200) else []
+    return gross_prices if max(errors) <= Fraction(1, 2 * 10 ** _get_net_places(currency)) else []
 
 
 def _find_scale(amounts: list[Fraction], currency: str) -> int:

@@ -86,7 +86,25 @@ class FileReading:
         """Saved with the answers, but only the last one for each header."""
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
+        if "image_hashes" in columns and "tax_included" in columns and has_net_prices(country):
+            rows = self._keep_gross_prices(rows)
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
+
+    def _keep_gross_prices(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
+        """Read an export of version 0.3, which marks only net prices. Rows added by hand look the same, so ask."""
+        for row in rows:
+            if (
+                isinstance(row, models.ImportedListing)
+                and "price_minor" in row.listing
+                and "tax_included" not in row.listing
+            ):
+                row.listing["tax_included"] = True
+                doubt = Message(
+                    "Prices such as that of '{sku}' are read as including tax. If not, enter 'no' under tax_included.",
+                    sku=row.sku[:64],
+                )
+                self._context.report_doubt("gross", doubt)
+            yield row
 
     def _watch(self, today: date, allow_free: bool) -> Iterator[models.RowResult]:
         """Pass on the rows, keep samples, and report prices that are zero, nearly zero or have ended."""

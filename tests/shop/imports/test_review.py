@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from pathlib import Path
 
 import pytest
@@ -319,3 +320,11 @@ def test_sheet_names_and_cover_sheets_are_notes(shop: ImportingShop, tmp_path: P
 def test_malformed_tiers_are_an_invalid_row(shop: ImportingShop) -> None:
     text = '{"sku": "A", "listing": {"title": "Tea", "price_minor": 5, "currency": "EUR", "price_tiers": 3}}\n'
     assert "price_tiers" in str(shop.import_text(text, format_name="ndjson").report.bad_rows[0])
+
+
+def test_older_export_of_a_us_shop_keeps_its_gross_prices(shop: ImportingShop) -> None:
+    shop.context.config = dataclasses.replace(shop.context.config, country="US")
+    text = "sku,title,price,currency,tax_included,image_hashes\nA,Saw,10.00,EUR,,\nB,Axe,10.00,EUR,no,\n"
+    assert "read as including tax" in ask(shop, text)
+    shop.import_text(text, confirm=True)
+    assert [listing["tax_included"] for listing in shop.get_listings().values()] == [True, False]

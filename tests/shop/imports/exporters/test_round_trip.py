@@ -137,9 +137,7 @@ def priced_listings(draw: st.DrawFn) -> dict[str, Any]:
         "price_minor": st.integers(1, 10**7),
         "currency": st.sampled_from([*CURRENCIES, "USD"]),
     }
-    listing = draw(st.fixed_dictionaries(required, optional=optional))
-    # Shops in the US advertise net prices, from which not every gross price can be recovered.
-    return listing | ({"tax_included": False} if listing["currency"] == "USD" else {})
+    return draw(st.fixed_dictionaries(required, optional=optional))
 
 
 def compute_payment(listing: ListingRecord, quantity: int) -> tuple[int, str]:
@@ -154,6 +152,8 @@ def compute_payment(listing: ListingRecord, quantity: int) -> tuple[int, str]:
 def test_round_trip_keeps_what_the_buyer_pays(
     format_name: str, tmp_path: Path, listing: ListingRecord, is_available: bool
 ) -> None:
+    if listing["currency"] == "USD" and format_name not in ("csv", "ndjson", "ubl"):
+        listing["tax_included"] = False  # The others advertise a net price in whole cents.
     product = ImportedListing("A", listing, (ImportedStockLevel(available=is_available),))
     (imported,) = read_listings(export_to_file(format_name, [product], tmp_path), currency="CHF")
     assert isinstance(imported, ImportedListing)

@@ -106,7 +106,7 @@ def _to_net(price_minor: int, listing: ListingRecord) -> Decimal:
     tax_bp = get_tax_bp(listing)
     if not tax_bp or not is_tax_included(listing):
         return Decimal(price_minor)
-    net = to_net_price(price_minor, tax_bp)
+    net = to_net_price(price_minor, tax_bp, listing["currency"])
     return Decimal(net.numerator) / net.denominator
 
 
