@@ -28,7 +28,7 @@ from coopnode.node.runtime.liveness.findings import MAX_NAMES
 from coopnode.node.runtime.recovery.destinations import REVIEW_ADVICE, diagnose_destinations
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.hooks import list_warnings
+from coopnode.node.state.hooks import list_warnings, profile_changed
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import PAGE, PROFILE, PROFILE_KEY, decode_record
@@ -148,6 +148,7 @@ def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetP
     if request.profile.languages:
         record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
     own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
+    profile_changed.run(tx, context)
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 

@@ -55,3 +55,8 @@ def count_sales(
     tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False, limit: int | None = None
 ) -> int:
     """Count the orders in which this member is the seller up to *limit*, optionally only recent or waiting ones."""
+
+
+@Hook
+def profile_changed(tx: Transaction, context: NodeContext) -> None:
+    """Update what is derived from the member's profile."""

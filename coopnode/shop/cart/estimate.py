@@ -136,9 +136,7 @@ def estimate_cart(
     *customer_id* is the member or company that buys, whose discounts, contract prices and tax exemption apply.
     """
     estimates: list[SellerEstimate] = []
-    destination = {**destination, "named_taxes": True}
-    if destination.get("country") in REGIONAL_TAX_COUNTRIES and not destination.get("region"):
-        destination["region"] = addresses.find_region(destination["country"], destination.get("postcode", ""))
+    destination = {**_add_region(destination), "named_taxes": True}
     if customer_id == context.member_id:
         destination = {**destination, "vat_id": load_invoice_settings(tx).vat_id}
     elif customer_id is not None:
@@ -147,12 +145,19 @@ def estimate_cart(
         items = [item for item in cart.items if item.seller == seller]
         terms = SellerTerms(tx, context, seller)
         buyer = None if customer_id is None else terms.get_discount_buyer(customer_id)
+        method = cart.shipping_methods.get(seller, "")
         parts = _estimate_seller(
-            tx, context, terms, items, cast("RequestBody", destination), cart.shipping_methods.get(seller, ""), buyer
+            tx, context, terms, items, cast("RequestBody", destination), method, buyer, _add_region(cart.billing_place)
         )
         key = cart.discount_keys.get(seller)
         estimates += (_apply_discount_code(terms, part, key) if key and part.currency else part for part in parts)
     return tuple(estimates)
+
+
+def _add_region(place: RecordBody) -> RequestBody:
+    if place.get("country") in REGIONAL_TAX_COUNTRIES and not place.get("region"):
+        place = {**place, "region": addresses.find_region(place["country"], place.get("postcode", ""))}
+    return cast("RequestBody", place)
 
 
 def _apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
@@ -248,6 +253,7 @@ def _estimate_seller(
     destination: RequestBody,
     method_name: str,
     buyer: DiscountBuyer | None,
+    billing_place: RequestBody,
 ) -> Iterable[SellerEstimate]:
     seller = seller_terms.member_id
     can_sell = context.require_state().is_member(seller) and seller_terms.visibility.shows_member(seller)
@@ -277,11 +283,12 @@ def _estimate_seller(
         number = next(
             (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
         )
+        residence = destination | billing_place if _has_digital_goods(quoted) else destination
         taxed = [
             tax_exemptions.apply_tax(
-                seller_terms, destination | {"requires_shipping": value}, quoted, account, is_shipped=value
+                seller_terms, place | {"requires_shipping": value}, quoted, account, is_shipped=value
             )
-            for value in (False, True)
+            for value, place in ((False, residence), (True, destination))
         ]
         by_method = [taxed[method["kind"] == ShippingKind.SHIP] for method in quoted.shipping_methods]
         methods = tuple(draft.shipping_methods[index] for index, draft in enumerate(by_method))
@@ -316,12 +323,15 @@ def _estimate_seller(
         )
 
 
+def _has_digital_goods(quote: quotes.QuoteDraft) -> bool:
+    return any(line.get("fulfillment") == DIGITAL for line in quote.lines)
+
+
 def _list_tax_fields(terms: SellerTerms, quote: quotes.QuoteDraft, country: str, *, is_unshipped: bool) -> list[str]:
     """Return the parts of the buyer's address that the tax depends on, with `country` if even a pickup needs them."""
     table = terms.tax_table
     names = table.list_required_fields(country or table.origin.country)
-    has_digital = any(line.get("fulfillment") == DIGITAL for line in quote.lines)
-    if has_digital and (table.places or not follows_eu_rules(table.origin)):
+    if _has_digital_goods(quote) and (table.places or not follows_eu_rules(table.origin)):
         return ["country", *names]
     return [] if is_unshipped else names
 

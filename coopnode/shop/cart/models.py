@@ -100,6 +100,8 @@ class ShoppingCart:
 
     vat_id: str = ""
     """As a guest enters it at checkout. It is not kept in the cookie."""
+    billing_place: Mapping[str, str] = field(default_factory=dict)
+    """The `country`, `region` and `postcode` of a separate billing address, likewise."""
 
     @property
     def destination_postcode(self) -> str:

@@ -35,6 +35,7 @@ MAX_RETENTION_YEARS = 30
 SETTINGS_KEY = INVOICE_SETTINGS_KEY
 ACCOUNT_DETAIL = "iban"
 """The field under which the identifier of a bank account of any scheme is paused."""
+_ORIGIN_CHECKED_KEY = "tax_origin_checked"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
 
@@ -70,7 +71,17 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings, default_
         for name, value in asdict(request).items()
         if value is not None
     }
-    settings = validate_settings(replace(load_invoice_settings(tx), **updates), default_country)
+    saved = load_invoice_settings(tx)
+    settings = replace(saved, **updates)
+    # An earlier version may have accepted what is now refused, which must not block other changes.
+    is_same_country = (settings.country.upper() or default_country) == (saved.country or default_country)
+    unchecked = ["tax_number"] if settings.region else ["tax_number", "postcode"]
+    kept = {
+        name: getattr(saved, name)
+        for name in unchecked
+        if is_same_country and getattr(saved, name) == getattr(settings, name)
+    }
+    settings = replace(validate_settings(replace(settings, **dict.fromkeys(kept, "")), default_country), **kept)
     tx.meta.set(SETTINGS_KEY, msgspec.json.encode(settings))
 
 
@@ -97,6 +108,13 @@ def load_taxing_terms(tx: Transaction, context: NodeContext) -> SellerTerms:
     if publish_origin(tx, context, terms, asdict(load_invoice_settings(tx))):
         return SellerTerms(tx, context, context.member_id)
     return terms
+
+
+def publish_origin_once(tx: Transaction, context: NodeContext) -> None:
+    """Publish the place of a shop that was set up with version 0.3. Later changes publish it themselves."""
+    if not tx.meta.get_int(_ORIGIN_CHECKED_KEY):
+        load_taxing_terms(tx, context)
+        tx.meta.set_int(_ORIGIN_CHECKED_KEY, 1)
 
 
 def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:

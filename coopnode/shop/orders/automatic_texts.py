@@ -53,12 +53,15 @@ EMAIL_RESUMED = Message("Automatic notice: email about this order reaches the cu
 PAY_AT_DOOR = Message("You pay when your order is delivered.").id
 UNSUITABLE_PAYMENT = Message("This payment method is not available with this delivery method. Choose another.").id
 ON_HOLIDAY = Message("This shop is closed for a holiday. Please order again when it is back.").id
+BILLED_ELSEWHERE = Message(
+    "Digital goods are taxed at your billing address. Order again, and enter it as your shipping address too."
+).id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
-AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED}
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY}
+AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

@@ -17,7 +17,6 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.records import DIGITAL
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -37,6 +36,7 @@ from coopnode.shop.orders import catalog_versions, customers, sending
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
+from coopnode.shop.orders.tax_exemptions import is_taxed_at_residence
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.status import iter_events
 from coopnode.shop.shipping import delivery_days
@@ -100,9 +100,11 @@ def request_quote(
     if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
         customers.check_destination(terms, address, price_limit.shipping_method)
     is_pickup = price_limit is not None and price_limit.shipping_method == PICKUP_METHOD_NAME
-    if (is_pickup or address is None) and (address or customer.billing_address) and _has_digital_goods(terms, items):
-        # They are taxed where the buyer lives, however the other goods get there.
-        address = address or customer.billing_address
+    is_shipped = address is not None and not is_pickup
+    if (customer.billing_address or not is_shipped) and is_taxed_at_residence(
+        terms, (sku for sku, _ in items), is_shipped=is_shipped
+    ):
+        address = customer.billing_address or address
         is_pickup = False
     if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
         vague = {name: value for name, value in request_fields.items() if name not in ("postcode", "region")}
@@ -181,10 +183,6 @@ def _build_note_fields(note: str) -> dict[str, str]:
     with sending.checking_input():
         events.parse_event_kind({"event": OrderEventKind.COMMENT.value, "text": text})
     return {"text": text}
-
-
-def _has_digital_goods(terms: SellerTerms, items: Sequence[tuple[str, Quantity]]) -> bool:
-    return any((terms.get_listing(sku) or {}).get("fulfillment") == DIGITAL for sku, _ in items)
 
 
 def save_authorization(

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.catalog.records import DIGITAL
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
+from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import loading, offers, tax_exemptions
+from coopnode.shop.orders import addresses, loading, offers, tax_exemptions
 from coopnode.shop.orders.customer_accounts import find_order_terms
 from coopnode.shop.orders.quotes import AvailabilityLookup, QuoteDraft, compute_quote
 from coopnode.shop.payments.status import is_entered_by_seller
@@ -26,6 +30,24 @@ def price_request(
         draft = offers.apply_offer(terms, order, offer, draft, get_available)
     request = order.request | {"vat_id": loading.get_buyer_vat_id(tx, order)}
     return tax_exemptions.apply_tax_to_quote(terms, request, draft, find_order_terms(tx, context, order))
+
+
+def contradicts_billing_address(tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState) -> bool:
+    """Return whether a placed order's digital goods were quoted for a place with another tax than the buyer's."""
+    has_digital = any(line.quoted.get("fulfillment") == DIGITAL for line in order.lines)
+    if not has_digital or (order.shipping_method or {})["kind"] not in KINDS_WITHOUT_ADDRESS:
+        return False
+    address = loading.load_customer_details(tx, order, is_corrected=False).billing_address
+    if address is None or not address.country:
+        return False
+    region = address.region.upper() or addresses.find_region(address.country, address.postcode)
+    stated = (order.request or {}) | {"requires_shipping": False}
+    billed = stated | {"country": address.country, "region": region, "postcode": address.postcode}
+    quoted, due = (
+        price_request(tx, context, terms, replace(order, request=request), lambda _: None)
+        for request in (stated, billed)
+    )
+    return terms.tax_table.is_complete(billed) and quoted.lines != due.lines
 
 
 def _get_discount_buyer(

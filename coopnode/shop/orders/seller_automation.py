@@ -92,7 +92,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and has_use and not is_waiting:
         is_near = customers.is_within_radius(mailbox.tx, context, order)
-        if refusal := _find_refusal(mailbox.tx, order, is_near=is_near):
+        if refusal := _find_refusal(mailbox.tx, context, terms, order, is_near=is_near):
             reject_order(mailbox, order, refusal)
             return
         if not _can_honor_quote(mailbox.tx, context, terms, thread_id, order) or not delivery_days.has_place(
@@ -131,12 +131,16 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     details_email.queue_details(mailbox.tx, context, thread_id, order)
 
 
-def _find_refusal(tx: Transaction, order: OrderState, *, is_near: bool | None) -> str:
+def _find_refusal(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState, *, is_near: bool | None
+) -> str:
     """Return why a placed order cannot be delivered or paid as the buyer has chosen, or ""."""
     if is_near is False:
         return automatic_texts.OUT_OF_AREA
     if not customers.is_deliverable(tx, order):
         return automatic_texts.UNDELIVERABLE
+    if pricing.contradicts_billing_address(tx, context, terms, order):
+        return automatic_texts.BILLED_ELSEWHERE
     return "" if payment_methods.can_collect_payment(order) else automatic_texts.UNSUITABLE_PAYMENT
 
 

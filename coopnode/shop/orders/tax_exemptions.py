@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from coopnode.common.inputs import FOREVER_MS
+from coopnode.protocol.catalog.records import DIGITAL
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody, omit_fields
 from coopnode.protocol.orders.events import ShippingKind
@@ -47,6 +48,12 @@ def _is_for_own_use(account: CustomerTerms, request: RequestBody) -> bool:
 def has_tax_added(line: QuoteLine) -> bool:
     """Return whether tax comes on top of a quote line's price. A tax-free line is net, but nothing is added to it."""
     return not is_tax_included(line) and ("tax_bp" in line or "tax_category" not in line)
+
+
+def is_taxed_at_residence(terms: SellerTerms, skus: Iterable[str], *, is_shipped: bool) -> bool:
+    """Return whether the billing address decides an order's tax: it has digital goods, and no parcel goes elsewhere."""
+    kinds = {(terms.get_listing(sku) or {}).get("fulfillment") for sku in skus}
+    return DIGITAL in kinds and not (is_shipped and None in kinds)
 
 
 def apply_tax(

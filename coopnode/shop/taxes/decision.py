@@ -14,11 +14,19 @@ from msgspec.structs import replace
 from coopnode.common.money import format_tax_rate
 from coopnode.node.catalog.shipping_terms import normalize_postcode
 from coopnode.protocol.catalog.listings import ListingDetails
-from coopnode.protocol.catalog.records import SERVICE
+from coopnode.protocol.catalog.records import DIGITAL, SERVICE
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.orders.bodies import NamedTaxFields, QuoteLine, RequestBody, select_fields
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES, get_vat_country
-from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES, DestinationRate, TaxExemption, TaxOrigin, format_place
+from coopnode.shop.taxes.models import (
+    DEPOSIT_CLASS,
+    REGIONAL_TAX_COUNTRIES,
+    DestinationRate,
+    TaxExemption,
+    TaxOrigin,
+    format_place,
+)
 from coopnode.shop.taxes.table import TaxTable, build_tax_fields
 
 VAT_POLICY_KIND = "vat"
@@ -35,6 +43,8 @@ _EXCLUDED_POSTCODES = {
 """How the postal codes begin in the parts of member states to which the directive does not apply (Article 6)."""
 _SHARED_VAT_AREAS = {"IM": "GB", "LI": "CH"}
 """Outside the EU, the countries that levy another's VAT, so that nothing is exported between the two."""
+_DIGITAL_VAT_COUNTRIES = EU_COUNTRIES | {"GB", "IM", "MC"}
+"""Where a foreign seller owes VAT on consumers' digital goods from the first sale on (Article 58)."""
 TAX_FIELDS = ("exemption_reason", "tax_bp", "tax_category", "taxes")
 
 
@@ -91,7 +101,9 @@ def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails
         return select_fields(fields, "taxes") | {"tax_category": "E", "exemption_reason": situation.exemption_reason}
     if "tax_category" in own:  # exempt (Articles 132 to 137) or no supply at all (Article 2), whoever buys it
         return select_fields(fields, "taxes") | own
-    return _apply_exemptions(situation, listing, fields) if situation.exemptions and fields.get("tax_bp") else fields
+    if situation.exemptions and fields.get("tax_bp"):
+        fields = _apply_exemptions(situation, listing, fields)
+    return _decide_for_deposit(situation, listing, fields) if is_deposit(line) and fields.get("tax_bp") else fields
 
 
 def find_tax_country(table: TaxTable, destination: RequestBody) -> str:
@@ -105,15 +117,36 @@ def _is_taxed_at_destination(situation: TaxSituation, listing: ListingDetails) -
     return listing["fulfillment"] != SERVICE if "fulfillment" in listing else situation.is_shipped
 
 
-def _apply_exemptions(situation: TaxSituation, listing: ListingDetails, fields: QuoteLine) -> QuoteLine:
+def _list_taxes(situation: TaxSituation, listing: ListingDetails, fields: QuoteLine) -> list[NamedTaxFields]:
+    """Return the named taxes in *fields*, or else their rate as the tax of the country that levies it."""
     table = situation.table
     country = table.origin.country or situation.seller.vat_country
     if _is_taxed_at_destination(situation, listing):
         country = find_tax_country(table, situation.destination) or country
-    valid = [exemption for exemption in situation.exemptions if table.now_ms < exemption.until_ms]
+    return fields.get("taxes") or [{"place": country, "tax_bp": fields["tax_bp"]}]
+
+
+def _decide_for_deposit(situation: TaxSituation, listing: ListingDetails, goods: QuoteLine) -> QuoteLine:
+    """Tax a deposit like its goods, except where the table has the rate 0 for deposits."""
+    due = _list_taxes(situation, listing, goods)
+    goods_rates = {goods["tax_bp"], *(tax["tax_bp"] for tax in due)}
+    taxes: list[NamedTaxFields] = []
+    for tax in due:
+        rate = situation.table.find_deposit_rate(tax["place"])
+        if rate is None and tax["tax_bp"] and tax["place"][:2] in REGIONAL_TAX_COUNTRIES:
+            return {}  # California taxes them, for example, and New York does not.
+        if rate and rate.tax_bp and rate.tax_bp not in goods_rates:
+            return {}
+        taxes.append(tax | {"tax_bp": 0} if rate and not rate.tax_bp else tax)
+    fields = goods | {"tax_bp": encode_decimal(sum(decode_decimal(tax["tax_bp"]) for tax in taxes))}
+    return fields | {"taxes": taxes} if "taxes" in goods else fields
+
+
+def _apply_exemptions(situation: TaxSituation, listing: ListingDetails, fields: QuoteLine) -> QuoteLine:
+    valid = [exemption for exemption in situation.exemptions if situation.table.now_ms < exemption.until_ms]
     taxes: list[NamedTaxFields] = []
     reasons = []
-    for tax in fields.get("taxes") or [{"place": country, "tax_bp": fields["tax_bp"]}]:
+    for tax in _list_taxes(situation, listing, fields):
         exemption = next((row for row in valid if row.covers(tax["place"], tax.get("name", ""))), None)
         taxes.append(tax | {"tax_bp": 0} if exemption else tax)
         if exemption:
@@ -140,63 +173,105 @@ def _decide_outside_eu(situation: TaxSituation, own: QuoteLine, listing: Listing
         return {}  # It depends on the kind of service.
     is_known = is_abroad or (destination.get("country") == origin.country and table.is_complete(destination))
     is_at_shop = not (is_known and _is_taxed_at_destination(situation, listing))
+    if is_abroad and not is_at_shop:
+        return _decide_abroad(situation, own, listing)
     if is_at_shop:
         destination = origin.to_destination()
     is_regional = origin.country in REGIONAL_TAX_COUNTRIES
     if is_regional and is_at_shop and table.places and not table.is_complete(destination):
         return {} if table.list_matching(destination) else own
-    if matching := table.list_matching(destination):
-        is_at_home = is_at_shop or not (is_regional or is_abroad)
-        return build_tax_fields(_select_rates(situation, matching, own, listing, is_at_home=is_at_home))
-    if is_abroad and not is_at_shop:
-        # Goods from Northern Ireland to the EU are no export, and their tax depends on the seller's turnover.
-        is_within_eu = get_vat_territory(origin.country, origin.postcode) and destination["country"] in EU_COUNTRIES
-        return {} if is_within_eu else {"tax_category": "G"}
+    if matching := table.list_matching(destination, _get_class(listing)):
+        return _decide_by_rates(situation, matching, own, listing, is_at_home=is_at_shop or not is_regional)
     return _decide_without_rates(table, own, destination["region"], is_at_shop=is_at_shop) if is_regional else own
 
 
-def _select_rates(
+def _decide_abroad(situation: TaxSituation, own: QuoteLine, listing: ListingDetails) -> QuoteLine:
+    table = situation.table
+    country = situation.destination["country"]
+    matching = table.list_matching(situation.destination, _get_class(listing))
+    is_digital = listing.get("fulfillment") == DIGITAL
+    owes_vat = is_digital and country in _DIGITAL_VAT_COUNTRIES
+    if not is_digital:  # A seller who has registered there for digital goods still exports others.
+        matching = [rate for rate in matching if rate.tax_class != DIGITAL]
+    elif not _get_class(listing) and any(rate.tax_class == DIGITAL for rate in matching):
+        listing = listing | {"tax_class": DIGITAL}
+    if matching:
+        return _decide_by_rates(situation, matching, own, listing, is_at_home=False)
+    # Goods from Northern Ireland to the EU are no export, and their tax depends on the seller's turnover.
+    is_within_eu = get_vat_territory(table.origin.country, table.origin.postcode) and country in EU_COUNTRIES
+    # A business accounts for the VAT itself (Article 196).
+    return {} if is_within_eu or (owes_vat and not situation.vat_id) else {"tax_category": "G"}
+
+
+def _decide_by_rates(
     situation: TaxSituation,
     matching: Sequence[DestinationRate],
     own: QuoteLine,
     listing: ListingDetails,
     *,
     is_at_home: bool,
-) -> list[DestinationRate]:
-    """Reconcile the table with a product's own rate, which is what it pays at the seller's place."""
+) -> QuoteLine:
+    """Take the rows for the product's class. Its own rate stands in for a class that it lacks."""
     table = situation.table
-    own_bp = own.get("tax_bp")
+    tax_class = _get_class(listing)
+    own_class = format_tax_rate(own["tax_bp"]) if "tax_bp" in own else ""
+    rates = table.select_rates(matching, [tax_class or own_class])
+    if own_class and not rates:
+        rates = _reconcile_own_rate(situation, matching, own["tax_bp"], tax_class, is_at_home=is_at_home)
+    fields = build_tax_fields(rates)
+    is_exempt = any(row.until_ms > table.now_ms and row.covers(matching[-1].place, "") for row in situation.exemptions)
+    return {} if fields.get("tax_bp") and not is_exempt and table.lacks_local_rate(matching) else fields
+
+
+def _reconcile_own_rate(
+    situation: TaxSituation, matching: Sequence[DestinationRate], own_bp: int | str, tax_class: str, *, is_at_home: bool
+) -> list[DestinationRate]:
+    """Reconcile the general rows with a product's own rate, which is what it pays at the seller's place."""
+    table = situation.table
     general = table.select_rates(matching, [""])
-    tax_class = listing.get("tax_class", "").casefold()
-    if own_bp is None:
-        return table.select_rates(matching, [tax_class])
-    if for_class := table.select_rates(matching, [tax_class or format_tax_rate(own_bp)]):
-        return for_class
+    is_default = own_bp == situation.default_bp
     if not tax_class and build_tax_fields(general).get("tax_bp") == own_bp:
         return general
-    is_default = own_bp == situation.default_bp
     if not (own_bp or is_default) and matching[0].country == table.origin.country:
         return [replace(rate, tax_bp=0) for rate in general]
+    is_itemized = table.origin.country in REGIONAL_TAX_COUNTRIES and any(rate.name for rate in general)
+    if is_at_home and len(general) == 1 and not is_itemized:
+        return _choose_home_rate(general[0], own_bp, is_default=is_default)
+    if tax_class or not _is_ordinary_rate(situation, own_bp, is_at_home=is_at_home, is_itemized=is_itemized):
+        return []
+    return table.select_rates(matching, [format_tax_rate(own_bp), ""])
+
+
+def _choose_home_rate(rate: DestinationRate, own_bp: int | str, *, is_default: bool) -> list[DestinationRate]:
+    """Choose between the only row at the seller's place and a product's own rate."""
+    if rate.from_ms and not is_default and own_bp != rate.tax_bp:
+        return []  # After a change of rate, this may be the old standard rate as well as a reduced one.
+    # A local or dated row says more than the default rate does.
+    is_outdated = is_default and (rate.postcode or rate.from_ms or not own_bp)
+    return [rate if is_outdated else replace(rate, tax_bp=own_bp)]
+
+
+def _is_ordinary_rate(situation: TaxSituation, own_bp: int | str, *, is_at_home: bool, is_itemized: bool) -> bool:
+    """Return whether a product with this rate can be assumed to pay the general rows."""
+    table = situation.table
     excess_bp = decode_decimal(own_bp) - decode_decimal(table.find_home_rate() or situation.default_bp or own_bp)
-    if table.origin.country in REGIONAL_TAX_COUNTRIES and any(rate.name for rate in general):
-        is_in_state = is_at_home or situation.destination.get("region") == table.origin.region
-        # Nothing tells whose tax the difference is. A default above the table suggests that a tax is missing from it.
-        is_in_doubt = (excess_bp > 0 and is_in_state) if is_default else excess_bp != 0
-    elif is_at_home and len(general) == 1:
-        if general[0].from_ms and not is_default and own_bp != general[0].tax_bp:
-            return []  # After a change of rate, this may be the old standard rate as well as a reduced one.
-        # A local or dated row says more than the default rate does.
-        is_outdated = is_default and (general[0].postcode or general[0].from_ms or not own_bp)
-        return general if is_outdated else [replace(general[0], tax_bp=own_bp)]
-    else:
-        is_in_doubt = excess_bp < 0 and not is_default
-    return [] if tax_class or is_in_doubt else table.select_rates(matching, [format_tax_rate(own_bp), ""])
+    if own_bp != situation.default_bp:
+        # Among several taxes, nothing tells whose the difference is.
+        return excess_bp == 0 if is_itemized else excess_bp >= 0
+    # A default above the table suggests that a tax is missing from it.
+    is_in_state = is_at_home or situation.destination.get("region") == table.origin.region
+    return not (is_itemized and is_in_state and excess_bp > 0)
+
+
+def _get_class(listing: ListingDetails) -> str:
+    return listing.get("tax_class", "").casefold()
 
 
 def _decide_without_rates(table: TaxTable, own: QuoteLine, region: str, *, is_at_shop: bool) -> QuoteLine:
     """Decide for an address in the seller's country that no row covers."""
     origin = table.origin
-    is_collected = any(rate.from_ms <= table.now_ms for rate in table.list_rates(format_place(origin.country, region)))
+    rates = table.list_rates(format_place(origin.country, region))
+    is_collected = any(rate.from_ms <= table.now_ms and rate.tax_class != DEPOSIT_CLASS for rate in rates)
     if not is_at_shop and (is_collected or not origin.region):
         return {}  # The postal code is missing from the table, or this may be the seller's own state.
     if region == origin.region and not own:

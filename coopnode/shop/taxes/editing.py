@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import parse_period_ms
+from coopnode.common.inputs import FOREVER_MS, parse_period_ms
 from coopnode.common.money import format_tax_rate, parse_tax_rate, parse_tax_rate_input
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError
@@ -21,6 +21,7 @@ from coopnode.shop.orders import addresses
 from coopnode.shop.taxes import places
 from coopnode.shop.taxes.models import (
     COMBINED_RATE_COUNTRIES,
+    DEPOSIT_CLASS,
     REGIONAL_TAX_COUNTRIES,
     DestinationRate,
     TaxExemption,
@@ -108,9 +109,9 @@ def choose_priority(rates: Sequence[DestinationRate], new: DestinationRate, *, c
     Raises:
         InvalidInputError: It could as well be charged on top of another tax as instead of it.
     """
-    if new.country in EU_COUNTRIES:
+    if new.country in EU_COUNTRIES or new.tax_class == DEPOSIT_CLASS:
         return 1
-    others = [rate for rate in rates if _can_meet(rate, new)]
+    others = [rate for rate in rates if _can_meet(rate, new) and rate.tax_class != DEPOSIT_CLASS]
     for rate in others:
         if rate.name.casefold() == new.name.casefold():
             return rate.priority
@@ -130,6 +131,14 @@ def choose_priority(rates: Sequence[DestinationRate], new: DestinationRate, *, c
         unused=unused,
         used=other.priority,
     ).for_field("priority")
+
+
+def list_superseded(rates: Sequence[DestinationRate], additions: Sequence[DestinationRate]) -> list[DestinationRate]:
+    """Return the rows of the same scope as *additions*, if none of either has a name or dates, as in version 0.3."""
+    scopes = set(map(_get_scope, additions))
+    superseded = [rate for rate in rates if _get_scope(rate) in scopes and rate not in additions]
+    has_details = any(rate.name or rate.from_ms or rate.until_ms < FOREVER_MS for rate in (*superseded, *additions))
+    return [] if has_details else superseded
 
 
 def add_rates(

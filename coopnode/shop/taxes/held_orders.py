@@ -11,7 +11,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_tax_included
+from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
@@ -35,6 +35,11 @@ def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine
     terms = SellerTerms(tx, context, context.member_id)
     for line in lines:
         if line.get("fulfillment") != SERVICE and lacks_tax(tx, terms, [line]):
+            if is_deposit(line):
+                raise InvalidInputError(
+                    "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax "
+                    "set`): 0 if not, or else the state's rate."
+                )
             raise InvalidInputError(
                 "No tax rate fits '{title}' at this address. Add one under Taxes (`coopnode tax set`), even 0, and "
                 "check the product's own rate and class.",

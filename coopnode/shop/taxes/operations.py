@@ -37,10 +37,20 @@ def set_tax_rate(tx: Transaction, context: NodeContext, request: schemas.SetTaxR
     additions = editing.parse_rates(request, context.config.zone, context.env.now_ms())
     if request.priority is None:
         additions = [
-            replace(rate, priority=editing.choose_priority(rates, rate, can_replace=request.replace))
+            replace(rate, priority=editing.choose_priority(rates, rate, can_replace=bool(request.replace)))
             for rate in additions
         ]
-    return _save(tx, context, editing.add_rates(rates, additions, can_replace=request.replace))
+    superseded = editing.list_superseded(rates, additions) if request.replace is None else []
+    status = _save(tx, context, editing.add_rates(rates, additions, can_replace=bool(request.replace or superseded)))
+    notices = [
+        Message(
+            "{old} was replaced by {rate} %. To charge two taxes, give each a name.",
+            old=editing.describe_rate(rate),
+            rate=format_tax_rate(additions[0].tax_bp),
+        )
+        for rate in superseded
+    ]
+    return replace(status, warnings=notices + status.warnings)
 
 
 def confirm_tax_rates(
@@ -181,7 +191,7 @@ def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Ite
         )
     if incomplete := [place for place in table.places if table.has_local_gaps(place)]:
         yield Message(
-            "In {places}, postal codes without a row pay no local tax. Add a local rate for all others, even 0.",
+            "In {places}, orders for postal codes without a row must wait. Add a local rate for all others, even 0.",
             places=", ".join(incomplete),
         )
     if table.origin.country == "CA" and default_bp and "CA" not in table.places:

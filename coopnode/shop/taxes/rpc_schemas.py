@@ -77,7 +77,8 @@ class SetTaxRate(RpcRequest[TaxTableStatus], tag="tax.set"):
     registration: Annotated[
         str, Option("Your registration number for this tax."), Input("Your registration number", max_length=40)
     ] = ""
-    replace: Annotated[bool, Option("Replace the existing rate, from the first day on.")] = False
+    replace: Annotated[bool | None, Option("Replace the existing rate, from the first day on.")] = None
+    """By default, only a rate without name or dates replaces another such rate, with a warning."""
 
 
 class ConfirmTaxRates(RpcRequest[TaxTableStatus], tag="tax.confirm"):

@@ -23,6 +23,7 @@ from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.taxes.models import (
+    DEPOSIT_CLASS,
     REGIONAL_TAX_COUNTRIES,
     DestinationRate,
     TaxOrigin,
@@ -102,8 +103,11 @@ class TaxTable:
         """Return whether a destination is precise enough to determine the tax."""
         return all(destination.get(name) for name in self.list_required_fields(destination.get("country", "")))
 
-    def list_matching(self, destination: RequestBody) -> list[DestinationRate]:
-        """Return the rows for a destination that have started, including those that have ended."""
+    def list_matching(self, destination: RequestBody, tax_class: str = "") -> list[DestinationRate]:
+        """Return the rows for a destination that have started, including those that have ended.
+
+        Rows for deposits say nothing about goods, and are left out unless the goods have that *tax_class*.
+        """
         country = destination.get("country", "")
         region = destination.get("region", "")
         postcode = normalize_postcode(destination.get("postcode", ""))
@@ -117,7 +121,14 @@ class TaxTable:
                 if rate.from_ms <= self.now_ms
                 and rate.covers_postcode(self.origin.postcode if rate.by_origin and is_home else postcode)
             ]
-        return self._matches[key]
+        return [rate for rate in self._matches[key] if rate.tax_class != DEPOSIT_CLASS or tax_class == DEPOSIT_CLASS]
+
+    def find_deposit_rate(self, place: str) -> DestinationRate | None:
+        """Return the current row for deposits in a state, or else in its country."""
+        country, _, region = place.partition("-")
+        matching = self.list_matching({"country": country, "region": region}, DEPOSIT_CLASS)
+        rates = (rate for rate in matching if rate.tax_class == DEPOSIT_CLASS and self.now_ms < rate.until_ms)
+        return max(rates, key=_get_specificity, default=None)
 
     def select_rates(self, matching: Sequence[DestinationRate], classes: Sequence[str]) -> list[DestinationRate]:
         """Return the most specific row of each priority for goods of *classes*.
@@ -149,18 +160,25 @@ class TaxTable:
         the tax is unknown, because neither the seller's rate nor that of other goods can be assumed.
         With *needs_postcode*, the rows for a whole country do not count.
         """
-        matching = [rate for rate in self.list_matching(destination) if rate.postcode or not needs_postcode]
+        tax_class = listing.get("tax_class", "").casefold()
+        matching = [rate for rate in self.list_matching(destination, tax_class) if rate.postcode or not needs_postcode]
         if not matching or "tax_category" in listing:
             return None
         own_rate = format_tax_rate(listing["tax_bp"]) if "tax_bp" in listing else ""
-        classes = (listing["tax_class"].casefold(),) if "tax_class" in listing else (own_rate, "")
+        classes = (tax_class,) if tax_class else (own_rate, "")
         return build_tax_fields(self.select_rates(matching, classes))
 
     def has_local_gaps(self, place: str) -> bool:
-        """Return whether a state's rate is charged without its local tax at the postal codes that have no row."""
+        """Return whether a state has local taxes, but no row for all its other postal codes."""
         rates = [rate for rate in self.list_rates(place) if not (rate.tax_class or rate.by_origin)]
+        rates = [rate for rate in rates if rate.from_ms <= self.now_ms]
         statewide = {rate.priority for rate in rates if not rate.postcode}
         return bool(statewide) and any(rate.priority not in statewide for rate in rates)
+
+    def lacks_local_rate(self, matching: Sequence[DestinationRate]) -> bool:
+        """Return whether an address with these rows lies in such a gap, so that its local tax is unknown."""
+        states = {rate.place for rate in matching if rate.region}
+        return not any(rate.postcode for rate in matching) and any(map(self.has_local_gaps, states))
 
     def find_home_rate(self) -> int | str | None:
         """Return the sum of the rates on ordinary goods at the seller's place, if the table tells it."""

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
 from coopnode.shop.orders.rpc_schemas import CreateOrder
-from coopnode.shop.taxes.rpc_schemas import SetTaxRate
+from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
 from tests.shop.taxes import sample_shops
 from tests.shop.taxes.sample_shops import buy, charge, get_day, invoice, move_shop
 from tests.support.order_environment import OrderEnvironment, run
@@ -53,6 +53,7 @@ def test_certificates_and_rates_hold_for_their_place_and_days(texas: OrderEnviro
     assert "valid only until" in str(status["warnings"])
     places = "US 79901", "US 95814", "US 10001"
     assert [charge(texas, "drill", place) for place in places] == [{}, {"State": 725}, {"": 440}]
+    run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)
     texas.net.clock.tick(24 * 60)
     assert [charge(texas, "drill", place) for place in places] == [{"State": 688}, {"State": 880}, None]
     assert run(texas, RemoveTaxExemption, customer="bert", place="US-TX")["exemptions"] == []
@@ -60,7 +61,10 @@ def test_certificates_and_rates_hold_for_their_place_and_days(texas: OrderEnviro
 
 def test_sale_without_a_local_rate_is_reported(texas: OrderEnvironment) -> None:
     invoice(texas, "US 77002")
+    run(texas, RemoveTaxRate, destination="US-TX", is_all=True)
+    run(texas, SetTaxRate, destination="US-TX", percent="6.25", name="State")
     invoice(texas, "US 79901")
+    run(texas, SetTaxRate, destination="US-TX", percent="2", name="Austin", postcode="787", priority=2)
     year = get_day(texas, 0)[:4]
     assert f"{year}-00002" in str(run(texas, GetBookReport, period=year)["warnings"])
     assert run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)["warnings"] == []

@@ -4,15 +4,21 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.node.state.shop_country import INVOICE_SETTINGS_KEY
 from coopnode.protocol.orders.bodies import omit_fields
+from coopnode.shop.cart.checkout import SellerOrderDraft, check_out, list_checkout_orders
+from coopnode.shop.cart.estimate import estimate_cart
+from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.shop.orders import customers
+from coopnode.shop.orders import buyer_automation, customers
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, ListTaxRates, RemoveTaxRate, SetTaxRate
 from tests.shop.taxes import sample_shops
@@ -184,3 +190,95 @@ def test_certificate_takes_its_tax_out_of_a_gross_price(columbia: OrderEnvironme
 
 def test_own_rate_that_equals_the_destinations_needs_no_row(columbia: OrderEnvironment) -> None:
     assert charge(columbia, "seat", "CA t2p1j9") == {"GST": 550}
+
+
+def estimate(env: OrderEnvironment, sku: str, destination: dict[str, str], **fields: Any) -> int:
+    """Return the total that a guest sees on bert's site."""
+    site = env.net["bert"].context
+    cart = ShoppingCart((CartItem(env.net["anna"].member_id, sku, 1),), **fields)
+    return site.write(estimate_cart, site, cart, destination)[0].total.total_minor
+
+
+def store_old_settings(env: OrderEnvironment, **settings: str) -> None:
+    env.net["anna"].context.write(lambda tx: tx.meta.set(INVOICE_SETTINGS_KEY, msgspec.json.encode(settings)))
+
+
+def test_postal_code_without_a_local_rate_waits(texas: OrderEnvironment) -> None:
+    assert charge(texas, "drill", "US 79901") is None
+    assert charge(texas, "bread", "US 79901") == {}
+    run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)
+    assert charge(texas, "drill", "US 79901") == {"State": 688}
+
+
+def test_seller_says_where_deposits_are_taxed(texas: OrderEnvironment) -> None:
+    keg = {"title": "Keg", "price_minor": 10_000, "deposit_minor": 2_000, "currency": "USD"}
+    run(texas, AddListing, sku="keg", listing=keg)
+    with pytest.raises(InvalidInputError, match="Are deposits taxed"):
+        texas.send_event("anna", buy(texas, "keg", "US 99201")["id"], "accept")
+    run(texas, SetTaxRate, destination="US", percent="0", tax_class="deposit")
+    run(texas, SetTaxRate, destination="US-CA", percent="7.25", tax_class="deposit")
+    assert charge(texas, "keg", "US 78701", "pick-up") == {"State": 625, "Austin Local": 200}
+    assert charge(texas, "keg", "US 95814") == {"State": 870}
+    assert charge(texas, "keg", "US 97201") == {}
+
+
+def test_download_for_a_european_consumer_is_no_export(texas: OrderEnvironment) -> None:
+    assert charge(texas, "ebook", "FR 75001", "no-shipping") is None
+    run(texas, SetTaxRate, destination="FR", percent="20", tax_class="digital")
+    assert charge(texas, "ebook drill", "FR 75001") == {"": 2_000}
+
+
+def test_download_is_taxed_at_the_billing_address(texas: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    portland, spokane = ({"country": "US", "postcode": code} for code in ("97201", "99201"))
+    street = {"street": "1 Main St", "city": "Town"}
+    customer = {"name": "Bert", "shipping_address": portland | street, "billing_address": spokane | street}
+
+    def order() -> Any:
+        limit = {"max_total_minor": 20_000, "currency": "USD"}
+        return texas.view_order("anna", texas.buy(("ebook", 1), customer=customer, price_limit=limit))
+
+    assert order()["total"]["minor"] == estimate(texas, "ebook", portland, billing_place=spokane) == 10_910
+    monkeypatch.setattr(buyer_automation, "is_taxed_at_residence", lambda *_args, **_options: False)
+    assert order()["status"] == "rejected"
+
+
+def test_plain_rate_replaces_another_with_a_warning(env: OrderEnvironment) -> None:
+    run(env, SetTaxRate, destination="FR", percent="19.6")
+    with pytest.raises(InvalidInputError, match="same time"):
+        run(env, SetTaxRate, destination="FR", percent="20", replace=False)
+    assert "FR 19.6 %" in str(run(env, SetTaxRate, destination="FR", percent="20")["warnings"])
+    assert [rate["percent"] for rate in run(env, ListTaxRates)["rates"]] == ["20"]
+
+
+def test_old_tax_number_is_checked_only_when_it_changes(env: OrderEnvironment) -> None:
+    store_old_settings(env, country="CA", tax_number="PST-1234-5678")
+    run(env, SetInvoiceSettings, country="CA", tax_number="PST-1234-5678", payment_days=7)
+    with pytest.raises(InvalidInputError, match="not a valid tax number"):
+        run(env, SetInvoiceSettings, tax_number="123")
+
+
+def test_other_sites_learn_the_shops_place_before_its_next_quote(texas: OrderEnvironment) -> None:
+    store_old_settings(texas, country="US", postcode="99201")
+    texas.post.run_maintenance()
+    run(texas, AddListing, sku="nail", listing={"title": "Nail"})  # also syncs the catalog
+    assert estimate(texas, "repair", {}) == 10_910
+    store_old_settings(texas)
+    run(texas, SetProfile, profile={"name": "anna", "country": "US", "address": "1 Main St, Houston, TX 77002"})
+    assert estimate(texas, "repair", {}) == 10_725
+
+
+def test_neighbor_charges_the_tax_while_the_seller_is_off(texas: OrderEnvironment) -> None:
+    site = texas.net["bert"].context
+    houston = {"country": "US", "postcode": "77002"}
+    customer = {"name": "Gil", "email": "gil@example.org", "shipping_address": houston | {"street": "1 A", "city": "B"}}
+    limit = buyer_automation.PriceLimit(estimate(texas, "drill", houston), "USD", "parcel")
+    assert limit.max_total_minor == 11_798  # 117.975
+    site.write(
+        check_out, site, "token", [SellerOrderDraft(texas.net["anna"].member_id, (("drill", 1),), limit)], customer, {}
+    )
+    texas.net.clock.tick(12 * 60)
+    [row] = site.write(list_checkout_orders, "token")
+    assert row.status == "requested"
+    texas.post.deliver_all()
+    order = texas.view_order("anna", row.thread_id.hex())
+    assert (order["status"], order["total"]["minor"]) == ("accepted", 11_798)

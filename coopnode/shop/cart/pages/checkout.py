@@ -198,6 +198,9 @@ class _CheckoutPage:
             region = form.get("shipping_region", "")[:3]
             postcode = form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
+        if form.get("billing_street") and form.get("billing_country") in addresses.list_country_codes():
+            place = {name: form.get(f"billing_{name}", "")[:16].upper() for name in ("country", "region", "postcode")}
+            cart = dataclasses.replace(cart, billing_place=place)
         address = PostalAddress(postcode=form.get("shipping_postcode", ""), city=form.get("shipping_city", ""))
         sellers = (item.seller for item in cart.items)
         location = await locate_delivery(self._node, sellers, cart.near, address, get_client_key(request))

@@ -52,4 +52,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _parse_form(form: Form) -> SetTaxRate:
     destination = "-".join(filter(None, (form.get(name, "").strip() for name in ("destination", "region"))))
-    return parse_form(SetTaxRate, form, destination=destination)
+    return parse_form(SetTaxRate, form, destination=destination, replace=bool(form.get("replace")))
