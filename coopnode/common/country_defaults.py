@@ -8,6 +8,8 @@ LETTER_COUNTRIES = frozenset({"BZ", "CA", "CL", "CO", "CR", "GT", "MX", "NI", "P
 """Where paper is US Letter rather than A4: CLDR's `paperSize`, which Babel leaves out."""
 TAX_INVOICE_COUNTRIES = frozenset({"AE", "AU", "IN", "NZ", "SG", "ZA"})
 """Where a document that states tax is headed "Tax invoice"."""
+NATIONAL_TAX_NAMES = {"AE": "VAT", "AU": "GST", "GB": "VAT", "NZ": "GST", "SG": "GST", "ZA": "VAT"}
+"""What documents call a tax that the seller has not named."""
 _US_MEASURE_COUNTRIES = frozenset({
     "US", "PR", "GU", "VI", "AS", "MP", "LR", "BZ", "CO", "DO", "EC", "GT", "HN", "HT", "NI", "PA", "PE", "SV",
 })  # fmt: skip

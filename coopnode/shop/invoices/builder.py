@@ -15,6 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import asdict, replace
 
 from coopnode.common import units
+from coopnode.common.country_defaults import NATIONAL_TAX_NAMES
 from coopnode.common.i18n import _
 from coopnode.common.money import currency_exponent, format_tax_rate
 from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
@@ -322,6 +323,7 @@ def _add_amounts(
         charges=tuple(map(_build_adjustment, total.shipping)),
         taxes=tuple(_iter_breakdowns(total)),
         itemized_taxes=tuple(_iter_itemized_taxes(total)),
+        tax_name=NATIONAL_TAX_NAMES.get(base.seller.country, ""),
         tax_notes=tuple(dict.fromkeys(filter(None, notes))),
         totals=DocumentTotals(
             lines_minor=total.lines_net_minor,

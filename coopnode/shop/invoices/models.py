@@ -237,6 +237,8 @@ class OrderDocument(Struct, frozen=True, kw_only=True):
     allowances: tuple[DocumentAdjustment, ...] = ()
     charges: tuple[DocumentAdjustment, ...] = ()
     taxes: tuple[TaxBreakdown, ...] = ()
+    tax_name: str = ""
+    """What the tax is called if it is not itemized, such as "VAT"."""
     itemized_taxes: tuple[ItemizedTax, ...] = ()
     """Empty unless the lines have named taxes."""
     tax_notes: tuple[str, ...] = ()
@@ -270,9 +272,9 @@ class OrderDocument(Struct, frozen=True, kw_only=True):
         return self.purchase_order_number or self.order_id
 
     def list_taxes(self) -> list[ItemizedTax]:
-        """Return the named taxes, or else one without a name for each known rate."""
+        """Return the named taxes, or else one for each known rate."""
         return list(self.itemized_taxes) or [
-            ItemizedTax("", "", part.tax.percent, part.net_minor, part.tax_minor)
+            ItemizedTax("", self.tax_name, part.tax.percent, part.net_minor, part.tax_minor)
             for part in self.taxes
             if part.tax.category is not TaxCategory.UNKNOWN
         ]

@@ -133,12 +133,25 @@ def choose_priority(rates: Sequence[DestinationRate], new: DestinationRate, *, c
     ).for_field("priority")
 
 
-def list_superseded(rates: Sequence[DestinationRate], additions: Sequence[DestinationRate]) -> list[DestinationRate]:
-    """Return the rows of the same scope as *additions*, if none of either has a name or dates, as in version 0.3."""
-    scopes = set(map(_get_scope, additions))
-    superseded = [rate for rate in rates if _get_scope(rate) in scopes and rate not in additions]
-    has_details = any(rate.name or rate.from_ms or rate.until_ms < FOREVER_MS for rate in (*superseded, *additions))
-    return [] if has_details else superseded
+def is_plain(rates: Iterable[DestinationRate], country: str) -> bool:
+    """Return whether a country's rows have no names, priorities or dates, as in version 0.3."""
+    return not any(
+        rate.name or rate.priority > 1 or rate.from_ms or rate.until_ms < FOREVER_MS
+        for rate in rates
+        if rate.country == country
+    )
+
+
+def describe_displaced(rates: Sequence[DestinationRate], new: DestinationRate) -> Iterator[Message]:
+    """Say which rates a plain row replaces, altogether or in its part of their area."""
+    for rate in rates:
+        is_wider = rate.region in ("", new.region) and rate.covers_postcode(new.postcode)
+        if is_wider and _can_meet(rate, new) and rate.tax_class == new.tax_class and rate.tax_bp != new.tax_bp:
+            yield Message(
+                "{new} is now charged instead of {old}. To charge both, give each a name and a priority.",
+                new=describe_rate(new),
+                old=describe_rate(rate),
+            )
 
 
 def add_rates(

@@ -35,22 +35,16 @@ def set_tax_rate(tx: Transaction, context: NodeContext, request: schemas.SetTaxR
     """Add a row to the tax table for each of the request's postal codes."""
     rates = load_taxing_terms(tx, context).tax_table.list_all_rates()
     additions = editing.parse_rates(request, context.config.zone, context.env.now_ms())
+    if request.replace is None and editing.is_plain([*rates, *additions], additions[0].country):
+        status = _save(tx, context, editing.add_rates(rates, additions, can_replace=True))
+        notices = [notice for rate in additions for notice in editing.describe_displaced(rates, rate)]
+        return replace(status, warnings=notices + status.warnings)
     if request.priority is None:
         additions = [
             replace(rate, priority=editing.choose_priority(rates, rate, can_replace=bool(request.replace)))
             for rate in additions
         ]
-    superseded = editing.list_superseded(rates, additions) if request.replace is None else []
-    status = _save(tx, context, editing.add_rates(rates, additions, can_replace=bool(request.replace or superseded)))
-    notices = [
-        Message(
-            "{old} was replaced by {rate} %. To charge two taxes, give each a name.",
-            old=editing.describe_rate(rate),
-            rate=format_tax_rate(additions[0].tax_bp),
-        )
-        for rate in superseded
-    ]
-    return replace(status, warnings=notices + status.warnings)
+    return _save(tx, context, editing.add_rates(rates, additions, can_replace=bool(request.replace)))
 
 
 def confirm_tax_rates(

@@ -78,7 +78,7 @@ class SetTaxRate(RpcRequest[TaxTableStatus], tag="tax.set"):
         str, Option("Your registration number for this tax."), Input("Your registration number", max_length=40)
     ] = ""
     replace: Annotated[bool | None, Option("Replace the existing rate, from the first day on.")] = None
-    """By default, only a rate without name or dates replaces another such rate, with a warning."""
+    """By default it does, with a warning, as long as the country's rates have no names, priorities or dates."""
 
 
 class ConfirmTaxRates(RpcRequest[TaxTableStatus], tag="tax.confirm"):

@@ -16,6 +16,7 @@ from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.invoices import archive, layout
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.amendments.rpc_schemas import PreviewAmendment
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, SetTaxRate
@@ -113,3 +114,8 @@ def place_in_texas(net: InMemoryCoop, seller: str, buyer: str) -> None:
     for name, address in ((seller, "1 Main St, Austin, TX 78701"), (buyer, "2 Oak St, Spokane, WA 99201")):
         net.run_operation(name, rpc(SetProfile), profile={"name": name, "country": "US", "address": address})
     net.run_operation(seller, rpc(ImportTaxRates), text=TEXAS_RATES)
+
+
+def preview(env: OrderEnvironment, order: Any, **quantities: int) -> int:
+    changes = {"quantities": list(map(list, quantities.items()))}
+    return int(run(env, PreviewAmendment, order=order["id"], changes=changes)["total"]["after"]["minor"])

@@ -248,6 +248,8 @@ def test_plain_rate_replaces_another_with_a_warning(env: OrderEnvironment) -> No
         run(env, SetTaxRate, destination="FR", percent="20", replace=False)
     assert "FR 19.6 %" in str(run(env, SetTaxRate, destination="FR", percent="20")["warnings"])
     assert [rate["percent"] for rate in run(env, ListTaxRates)["rates"]] == ["20"]
+    run(env, SetTaxRate, destination="US-NY", percent="4")
+    assert "US-NY 4 %" in str(run(env, SetTaxRate, destination="US-NY", percent="8.875", postcode="100")["warnings"])
 
 
 def test_old_tax_number_is_checked_only_when_it_changes(env: OrderEnvironment) -> None:
@@ -259,6 +261,7 @@ def test_old_tax_number_is_checked_only_when_it_changes(env: OrderEnvironment) -
 
 def test_other_sites_learn_the_shops_place_before_its_next_quote(texas: OrderEnvironment) -> None:
     store_old_settings(texas, country="US", postcode="99201")
+    texas.net["anna"].context.write(lambda tx: tx.meta.set("tax_origin_checked", None))
     texas.post.run_maintenance()
     run(texas, AddListing, sku="nail", listing={"title": "Nail"})  # also syncs the catalog
     assert estimate(texas, "repair", {}) == 10_910
@@ -282,3 +285,8 @@ def test_neighbor_charges_the_tax_while_the_seller_is_off(texas: OrderEnvironmen
     texas.post.deliver_all()
     order = texas.view_order("anna", row.thread_id.hex())
     assert (order["status"], order["total"]["minor"]) == ("accepted", 11_798)
+
+
+def test_british_invoice_calls_the_default_rate_vat(env: OrderEnvironment) -> None:
+    move_shop(env, "GB", "LS1 4AP", default_tax_rate="20", vat_id="GB980780684")
+    assert "VAT 20 % on" in str(sample_shops.invoice(env, "GB EH1 1YZ").totals)
