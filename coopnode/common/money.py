@@ -226,14 +226,6 @@ def format_milli(quantity_milli: int) -> str:
     return f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
 
 
-def parse_weight_rate(text: str, currency: str) -> tuple[int, int]:
-    """Parse "5=8.90", a weight in kilograms and a fee, into (grams, minor units). Raises ParseError."""
-    weight, separator, fee = text.partition("=")
-    if not separator:
-        raise ParseError("'{text}' is not a weight rate: write 5=8.90 for 8.90 above 5 kg", text=_excerpt(text))
-    return parse_quantity(weight, decimal=".,"), parse_price(fee, currency)
-
-
 def parse_tax_rate(text: str) -> decimals.ExactNumber:
     """Parse a percentage ("19", "8.875", "7,7 %") into basis points. Raises ParseError."""
     rate_bp = parse_number(text.replace("%", ""), decimal=".,").scaleb(2)  # no rate has a thousands separator

@@ -5,6 +5,7 @@ The data comes from the Unicode CLDR through Babel. Names are in the current loc
 
 from __future__ import annotations
 
+import os
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Sequence
@@ -39,13 +40,16 @@ def list_time_zones() -> Choices:
 
 
 def suggest_time_zone(country: str) -> str:
-    """Return a country's time zone, or "" if its clocks differ from place to place."""
+    """Return a country's time zone. If it has several, return this computer's if that is one of them, or else ""."""
     from babel.core import get_global
 
     names = sorted(get_global("territory_zones").get(country, ()))
     zones = filter(None, map(i18n.find_zone, names))
     offsets = {tuple(datetime(2027, month, 1, tzinfo=zone).utcoffset() for month in (1, 7)) for zone in zones}
-    return names[0] if len(offsets) == 1 else ""
+    if len(offsets) == 1:
+        return str(names[0])
+    local = (os.environ.get("TZ") or os.path.realpath("/etc/localtime")).removeprefix(":").rpartition("zoneinfo/")[2]
+    return local if get_global("zone_aliases").get(local, local) in names else ""
 
 
 def suggest_currency(country: str) -> str:

@@ -160,7 +160,7 @@ async def buy(buyer: Person, shop: Shop, site: str, city: str, total: Decimal) -
     await buyer.fill({"Street": "3 Elm Street"})
     await expect(page.locator(".sum").first).to_contain_text(str(total))
     await check_layout(page, f"{shop.city}-checkout-{city}")
-    await buyer.click("Order with obligation to pay")
+    await page.click("#place-order")
     await expect(page.locator("main")).to_contain_text(ACCOUNT_NUMBER)
     await check_layout(page, f"{shop.city}-order-{city}")
     return str(re.findall(r"RF\d\d(?: ?\w{4}){3}", await page.inner_text("main"))[0])

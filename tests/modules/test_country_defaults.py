@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.regions import suggest_time_zone
 from coopnode.modules.shopping import pack_counts
 from coopnode.modules.shopping.parser.parse import parse_list
 from coopnode.node.inventory.rpc_schemas import GetInventoryItem
@@ -130,6 +131,7 @@ async def test_a_sale_in_texas(texan: AdminSession) -> None:
     guest = GuestBrowser(node)
     await guest.add_to_cart((member, "oil", 1))
     assert not EU_WORDS.findall((await guest.page("/cart/checkout")).text)
+    assert "Tax included." in (await guest.page("/cart/checkout")).text
     order_path = (await guest.check_out(name="Gil", email="gil@example.org")).headers["Location"]
     assert not EU_WORDS.findall((await guest.page(order_path)).text)
     order = (await node.perform(rpc(ListOrders)))["orders"][0]["id"]
@@ -144,3 +146,31 @@ async def test_a_sale_in_texas(texan: AdminSession) -> None:
 
     await texan.post_form("/admin/legal", kind="imprint", language="en", text="Tools LLC")
     assert "Imprint" in (await node.get("/")).text
+
+
+async def test_five_packs_of_a_pound_are_not_over_five_pounds(texan: AdminSession) -> None:
+    await texan.post_form("/admin/profile", country="US", place="30.27, -97.74")
+    method = {"name": "Parcel", "currency": "USD", "fee": "7.77", "over0": "5", "rate0": "9.99", "unit_country": "US"}
+    assert (await texan.post_form("/admin/shipping", **method)).status == 303
+    assert (await texan.post_form("/admin/shipping", **method | {"name": "Bike", "within_km": "12"})).status == 303
+    form = (await texan.get("/admin/shipping?name=Bike")).text
+    assert all(text in form for text in ("Heavier than (lb)", 'value="5"', 'value="12"', "5\u00a0lb", "12\u00a0mi"))
+    await texan.post_form(
+        EDITOR_PATH, title="Nails", sku0="nails", price0="1", quantity0="9", currency="USD", weight_g="1 lb"
+    )
+    member = (await member_ids(texan.node))["Tools"]
+    guest = GuestBrowser(texan.node)
+    for added, fee in ((5, "$7.77"), (1, "$9.99")):
+        await guest.add_to_cart((member, "nails", added))
+        checkout = (await guest.page("/cart/checkout")).text
+        assert fee in checkout
+    assert "Place order" in checkout
+    assert "Tax included" not in checkout
+
+
+@pytest.mark.parametrize(("local", "expected"), [("America/Chicago", "America/Chicago"), ("Europe/Berlin", "")])
+def test_computers_time_zone_counts_if_it_is_in_the_country(
+    monkeypatch: pytest.MonkeyPatch, local: str, expected: str
+) -> None:
+    monkeypatch.setenv("TZ", local)
+    assert suggest_time_zone("US") == expected

@@ -79,7 +79,7 @@ def send_request(state: CliContext, /, **fields: Any) -> None:
     help="The fee excludes or includes tax. Default: net in the US and Canada.",
 )
 @click.option("--days", default=14, show_default=True, type=click.IntRange(1, 365), help="Days that the prices hold.")
-@click.option("--currency", default="", help="Default: that of the products.")
+@click.option("--currency", default="", help="Default: that of the products, or else the configured one.")
 @click.option("--text", default="", help="Your message.")
 def quote_request(
     state: CliContext, lines: tuple[tuple[int, str, str, str], ...], shipping: str, **fields: Any

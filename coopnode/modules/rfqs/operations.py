@@ -128,7 +128,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) 
     if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
     currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)
-    currency = request.currency.upper() or next(filter(None, currencies), "")
+    currency = request.currency.upper() or next(filter(None, currencies), context.config.currency)
     if not request.lines or len({line.item for line in request.lines}) < len(request.lines):
         raise InvalidInputError("Enter at least one product, and each product only once.")
     is_shipping_net = request.is_shipping_net

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from coopnode.common import money
 from coopnode.common.errors import ParseError
+from coopnode.common.measures import WEIGHT
 from coopnode.node.inventory.fields import parse_integer
 from coopnode.protocol.catalog.records import ALLERGENS, FULFILLMENT_KINDS
 from coopnode.protocol.decimals import encode_decimal
@@ -89,6 +90,12 @@ def _parse_count(text: str, _currency: str, decimal: str | None) -> int:
     return parse_integer(text, decimal=decimal)
 
 
+def _parse_weight(text: str, _currency: str, decimal: str | None) -> int:
+    if text[-1:].isalpha():
+        return int(WEIGHT.parse(text, "g", decimal=decimal))
+    return parse_integer(text, decimal=decimal)
+
+
 def _parse_step(text: str, _currency: str, decimal: str | None) -> int | str:
     return encode_decimal(Decimal(money.parse_quantity(text, decimal=decimal)) / 1_000)
 
@@ -135,7 +142,7 @@ DETAIL_FIELDS = {
         money.format_amount,
     ),
     "fulfillment": DetailField("fulfillment", _parse_fulfillment),
-    "weight_g": DetailField("weight_g", _parse_count),
+    "weight_g": DetailField("weight_g", _parse_weight),
     "tax_class": DetailField("tax_class", _parse_label),
     "tax_category": DetailField("tax_category", _parse_tax_category, _format_tax_category),
     "exemption_reason": DetailField("exemption_reason", _parse_label),

@@ -9,11 +9,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
-from decimal import Decimal
 from typing import cast
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
+from coopnode.common.measures import WEIGHT
 from coopnode.common.money import parse_number, parse_tax_rate
 from coopnode.node.inventory.cell_escaping import split_list
 from coopnode.node.inventory.html_to_text import strip_title_markup, truncate_utf8
@@ -38,13 +38,6 @@ _NO = frozenset({
 _UNIT_CODE = re.compile(r"[A-Z0-9]{2,3}")
 _UNIT_CODE_SUFFIX = " (UN/ECE)"
 _AMOUNT_WITH_UNIT = re.compile(r"([0-9][0-9.,]*)\s*([^\W\d_]+)")
-_GRAMS_PER_UNIT = {
-    "kg": Decimal(1000),
-    "g": Decimal(1),
-    "lb": Decimal("453.59237"),
-    "lbs": Decimal("453.59237"),
-    "oz": Decimal("28.349523125"),
-}
 _SCIENTIFIC_NOTATION = re.compile(r"[0-9](?:[.,][0-9]+)?e\+?[0-9]+", re.IGNORECASE)
 _DATE = re.compile(
     r"(\d{1,4})([-./])(\d\d?)\2(\d{1,4})"
@@ -274,10 +267,10 @@ def drop_empty(values: Mapping[str, object]) -> ListingRecord:
 
 
 def parse_weight_g(text: str) -> int | None:
-    """Parse a weight such as "1.5 oz" or "2 kg" into whole grams, or return None."""
+    """Parse a weight such as "1.5 oz" or "2 kg" into grams, rounded down (see `parse_limit`), or return None."""
     match = _AMOUNT_WITH_UNIT.fullmatch(text.strip())
-    unit = _GRAMS_PER_UNIT.get(match[2].casefold()) if match else None
-    return None if match is None or unit is None else round(parse_number(match[1], decimal=".,") * unit)
+    unit = WEIGHT.sizes.get(match[2].casefold()) if match else None
+    return None if match is None or unit is None else int(parse_number(match[1], decimal=".,") * unit)
 
 
 def build_attributes(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:

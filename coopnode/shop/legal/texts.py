@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.common.country_defaults import has_eu_rules
 from coopnode.common.errors import NotFoundError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _, get_country
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.shop_country import shows_eu_features
@@ -142,3 +142,11 @@ def load_version(tx: Transaction, seller_id: bytes, kind: str, digest: str) -> L
     if row is None:
         raise NotFoundError("This version of the text is not stored on this site.")
     return LegalText(kind, row[0], digest, row[1])
+
+
+def get_order_button_label(has_eu_seller: bool = False, buyer_country: str = "") -> str:
+    """Return the label of a button that orders. EU law prescribes it, and so does British law (SI 2013/3134, 14)."""
+    countries = get_country(), buyer_country or get_country()
+    if has_eu_seller or "GB" in countries or any(map(has_eu_rules, countries)):
+        return _("Order with obligation to pay")
+    return _("Place order")

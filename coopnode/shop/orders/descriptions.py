@@ -20,6 +20,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quot
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
+from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.shipping.delivery_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
@@ -303,7 +304,7 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
     total = _format_amount(order, body["total_minor"])
     label = (
         _("Change proposed, new total {amount}", amount=total)
-        if event.is_proposal
+        if event.is_proposal and not is_entered_by_seller(order)
         else _("Order changed, new total {amount}", amount=total)
     )
     changed = [

@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, get_country
 from coopnode.common.money import format_money
 from coopnode.node.catalog import geocoding, models
 from coopnode.node.catalog.badges import format_criterion
@@ -43,6 +43,8 @@ SEARCH_PARAMS = (
 """Supported parameters, in the order they appear in URLs."""
 ANY = ""
 WITHIN_KM = (2, 5, 10, 25, 50, 100)
+US_WITHIN_KM = (2, 8, 16, 40, 80, 161)
+"""About 1, 5, 10, 25, 50 and 100 miles."""
 """Search radius options."""
 
 _MAX_ATTRIBUTES = 20
@@ -68,6 +70,11 @@ class FilterGroup(Struct, frozen=True):
     choices: tuple[FilterLink, ...]
 
 
+def list_radii_km() -> tuple[int, ...]:
+    """Return the search radii to offer on this site."""
+    return US_WITHIN_KM if get_country() == "US" else WITHIN_KM
+
+
 class SearchParams:
     """The search described by a URL's query string."""
 
@@ -80,7 +87,7 @@ class SearchParams:
         self._category = parse_category_id(self._params.get("category", ANY))
         self._attributes = models.parse_attributes(self._params.get("attributes", ANY))
         self.explain = query.get("explain") == "1"
-        is_known_radius = self._params.get("within", str(WITHIN_KM[0])) in map(str, WITHIN_KM)
+        is_known_radius = self._params.get("within", str(WITHIN_KM[0])) in map(str, WITHIN_KM + US_WITHIN_KM)
         if not is_known_radius or len(self._attributes) > _MAX_ATTRIBUTES:
             raise _invalid_url_error()
 

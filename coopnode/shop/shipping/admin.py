@@ -10,11 +10,13 @@ from msgspec.structs import replace
 
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.measures import DISTANCE, WEIGHT, Measure
 from coopnode.common.money import parse_price_input
 from coopnode.common.rpc import RequestT
 from coopnode.node.catalog.shipping_terms import derive_shipping_key
 from coopnode.node.inventory.rpc_schemas import GetShopDefaults
 from coopnode.node.runtime.rpc_schemas import GetProfile
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.shop.products.locations import has_geographic_data
 from coopnode.shop.shipping import rpc_schemas
 from coopnode.shop.shipping.rpc_schemas import DeliveryDaysView, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
@@ -45,13 +47,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         blank = {"currency": admin.node.context.config.currency, "is_new": "1"}
         if not (await admin.execute(request, GetShopDefaults())).tax_included:
             blank["is_net"] = "1"
-        values = form or (_to_form_values(selected) if selected else blank)
+        country = await admin.node.read(get_shop_country, admin.node.context)
+        values = form or (_to_form_values(selected, country) if selected else blank)
         return {
             "shipping_methods": methods,
             "offers_pickup": listed.offers_pickup,
             "has_place": profile.place is not None,
             "can_locate": await admin.node.read(has_geographic_data, admin.node.context.config),
             "form": values,
+            "unit_country": country,
+            "weight_unit": WEIGHT.get_unit(country),
+            "distance_unit": DISTANCE.get_unit(country),
             "rate_count": max(_list_rate_rows(values), default=-1) + 3,
         }
 
@@ -82,15 +88,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield holiday.button("/remove", rpc_schemas.RemoveHoliday, REMOVED)
 
 
-def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
+def _to_form_values(method: rpc_schemas.ShippingTermsView, country: str) -> Form:
     """Return the form values for a shipping method."""
+
+    def format_limit(measure: Measure, limit: int | None) -> str:
+        return (
+            "" if limit is None else measure.format_limit(limit, country).removesuffix(f" {measure.get_unit(country)}")
+        )
+
     return {
         **format_form(rpc_schemas.SetShippingMethod, method),
         **({} if method.minimum_minor else {"minimum": ""}),
         **dict(zip(("min_days", "max_days"), map(str, method.days or ()), strict=False)),
         "countries": " ".join(method.countries),
         "postcodes": ", ".join(method.postcodes),
-        **{f"over{row}": money.format_milli(grams) for row, (grams, _) in enumerate(method.weight_rates)},
+        "within_km": format_limit(DISTANCE, method.within_m),
+        "max_weight": format_limit(WEIGHT, method.max_weight_g),
+        **{f"over{row}": format_limit(WEIGHT, grams) for row, (grams, _) in enumerate(method.weight_rates)},
         **{f"rate{row}": money.format_amount(fee, method.currency) for row, (_, fee) in enumerate(method.weight_rates)},
         "is_net": "" if method.tax_included else "1",
     }
@@ -100,15 +114,26 @@ def _parse_form(form: Form) -> rpc_schemas.SetShippingMethod:
     """Parse the shipping method form. Raises InvalidInputError."""
     form = {**form, "currency": form.get("currency") or "EUR"}
     postcodes = tuple(filter(str.strip, re.split("[,;\n]", form.get("postcodes", ""))))
-    method = parse_terms(rpc_schemas.SetShippingMethod, form, tax_included=not form.get("is_net"), postcodes=postcodes)
+    method = parse_terms(
+        rpc_schemas.SetShippingMethod,
+        form,
+        tax_included=not form.get("is_net"),
+        postcodes=postcodes,
+        within_m=_parse_limit(form, "within_km", DISTANCE) if form.get("within_km", "").strip() else None,
+        max_weight_g=_parse_limit(form, "max_weight", WEIGHT) if form.get("max_weight", "").strip() else None,
+    )
     if method.within_m is not None and not 0 < method.within_m <= MAX_DISTANCE_KM * 1_000:
-        raise InvalidInputError("Enter the distance in kilometers, such as 8 or 2.5.").for_field("within_km")
+        raise InvalidInputError("Enter a distance such as 8 or 2.5.").for_field("within_km")
     rates = []
     for row in _list_rate_rows(form):
-        with parsing_input(f"over{row}"):
-            grams = money.parse_quantity(form.get(f"over{row}", ""))
+        grams = _parse_limit(form, f"over{row}", WEIGHT)
         rates.append((grams, parse_price_input(form.get(f"rate{row}", ""), method.currency, f"rate{row}")))
     return replace(method, weight_rates=tuple(rates))
+
+
+def _parse_limit(form: Form, name: str, measure: Measure) -> int:
+    with parsing_input(name):
+        return measure.parse_limit(form.get(name, ""), form.get("unit_country", ""))
 
 
 def _list_rate_rows(form: Form) -> list[int]:

@@ -20,6 +20,7 @@ from markupsafe import Markup, escape
 from coopnode.common import i18n, image_processing, regions, units
 from coopnode.common.features import find_parameter_owner
 from coopnode.common.i18n import format_day
+from coopnode.common.measures import GRAMS_PER_OUNCE, GRAMS_PER_POUND, METERS_PER_MILE
 from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
@@ -191,8 +192,21 @@ def format_package_size(milli: int, unit: str = "") -> str:
     return ngettext("{number} unit", "{number} units", number)
 
 
+def format_weight(grams: int) -> str:
+    """Format a shipping weight: "2.5 kg", or on a US site "5.5 lb" and "8 oz"."""
+    if i18n.get_country() != "US":
+        return format_quantity(grams, "KGM") if grams >= 1_000 else f"{grams}\u00a0g"
+    pounds = round(grams / GRAMS_PER_POUND, 2)
+    if pounds < 1:
+        return f"{format_number(round(grams / GRAMS_PER_OUNCE, 1))}\u00a0oz"
+    return f"{format_number(pounds)}\u00a0lb"
+
+
 def format_distance(meters: int) -> str:
-    """Format a distance: "800 m", "3.4 km", "120 km"."""
+    """Format a distance: "800 m", "3.4 km", "120 km", or on a US site "2.1 mi"."""
+    if i18n.get_country() == "US":
+        miles = meters / METERS_PER_MILE
+        return f"{format_number(round(miles, 1 if miles < 9.9 else 0))}\u00a0mi"
     if meters < 1_000:
         return f"{meters}\u00a0m"
     return f"{i18n.format_scaled(meters // 100, 1) if meters < 10_000 else count(meters // 1_000)}\u00a0km"
@@ -441,6 +455,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "delivered_price": estimate_delivered_price,
     "direction": get_text_direction,
     "distance": format_distance,
+    "weight": format_weight,
     "duration": governance_labels.format_duration,
     "gross_price_minor": get_gross_price_minor,
     "hostname": get_hostname,

@@ -185,6 +185,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         shop_country=i18n.get_country,
         has_eu_rules=has_eu_rules,
         has_net_prices=has_net_prices,
+        order_button_label=legal_texts.get_order_button_label,
         vat_id_label=get_vat_id_label,
         tax_number_label=get_tax_number_label,
         list_countries=regions.list_countries,

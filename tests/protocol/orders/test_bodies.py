@@ -7,7 +7,7 @@ from typing import Any, get_args, get_origin, get_type_hints, is_typeddict
 
 import pytest
 
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment, RequestBody
 from coopnode.protocol.orders.events import EVENT_SCHEMAS, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.validation import FieldValidator
@@ -27,11 +27,16 @@ TYPES_BY_VALIDATOR = {
     "validate_currency": str,
     "validate_region": str,
 }
+UNVALIDATED_FIELDS: dict[type, set[str]] = {QuotedPayment: {"check", "national_account"}}
+"""Release 0.3 accepts any value for these, so a newer node must too."""
 
 
 def get_trusted_hints(body_type: type) -> dict[str, Any]:
-    """Leave out the fields of type `object`, which mypy lets nobody use without a check."""
-    return {name: hint for name, hint in get_type_hints(body_type).items() if hint is not object}
+    """Leave out the unvalidated fields. Exactly those must be `object`, which mypy lets nobody use without a check."""
+    hints = get_type_hints(body_type)
+    unvalidated = UNVALIDATED_FIELDS.get(body_type, set())
+    assert {name for name, hint in hints.items() if hint is object} == unvalidated
+    return {name: hint for name, hint in hints.items() if name not in unvalidated}
 
 
 def assert_matches(hint: Any, validator: FieldValidator, path: str) -> None:

@@ -93,7 +93,7 @@ async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: Runnin
     guest, form = await open_checkout(shop, ("w1", 2))
     mill = (await member_ids(shop))[MILL]
     page = await expect_review(guest, form | {"shipping_method0": f"{mill}:pick-up", "update": "1"}, 200)
-    assert "Total Tax included. €3.20" in page.text
+    assert "Total €3.20" in page.text
 
     form |= hidden_fields(page) | {"shipping_method0": f"{mill}:Parcel"}
     page = await expect_review(guest, form)

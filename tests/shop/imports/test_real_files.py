@@ -64,7 +64,7 @@ def test_google_merchant_sample() -> None:
         "currency": "USD",
         "tax_included": False,
         "tax_bp": 725,
-        "weight_g": 43,
+        "weight_g": 42,
         "variant_of": "dz1",
         "url": "http://www.example.com/shop?products=variants-apparel-upi&color=Black&size=44mm&country=US",
         "image_urls": ["http://www.example.com/image/watch-black.png"],

@@ -169,7 +169,7 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
     assert "Enter the shipping rate" in invalid.text
     assert "Cargo bike" in invalid.attribute_values("input", "value")
     assert (
-        "in kilometers"
+        "Enter a distance"
         in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"within_km": "0"}), 400).text
     )
     assert (

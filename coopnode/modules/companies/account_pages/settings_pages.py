@@ -48,6 +48,7 @@ async def show_registration(
             **_get_address_choices(),
         }
 
+    form = {"currency": auth.node.context.config.currency, **(form or {})}
     return await auth.render(request, session, "company/register", build, form=form, error=error)
 
 

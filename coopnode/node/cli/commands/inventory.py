@@ -65,7 +65,7 @@ _PRODUCT_OPTIONS = (
         "--fulfillment", type=click.Choice(["physical", "digital", "service"]), help="The last two need no shipping."
     ),
     click.option("--deposit", help="Refundable deposit for each unit, such as 0.25."),
-    click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit."),
+    click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit: 500, 2lb or 8oz."),
     click.option("--tax", metavar="PERCENT", help="Tax rate, such as 19 or 8.875."),
     click.option(
         "--net/--gross",

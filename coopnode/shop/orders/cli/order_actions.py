@@ -96,13 +96,18 @@ def address_options(prefix: str, label: str) -> Callable[[F], F]:
 def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddress | None:
     """Return the address that was entered with `address_options`, or None if there is none."""
     name, street, postcode, city, region, country = values = [options[prefix + name] for name in _ADDRESS_OPTIONS]
+    country = country and regions.parse_country(country)
+    if len(region) > 3:  # a name instead of a code
+        from coopnode.shop.orders.addresses import parse_region  # loads the address library
+
+        region = parse_region(country, region)
     address = PostalAddress(
         name=name,
         street=street,
         postcode=postcode,
         city=city,
         region=region.upper(),
-        country=country and regions.parse_country(country),
+        country=country,
     )
     return address if any(values) else None
 

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
 from coopnode.common.units import get_unit_symbol
+from coopnode.node.catalog.schemas import UnitPriceSchema
 from coopnode.node.cli import output
+from coopnode.protocol.decimals import round_to_places
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.orders import rpc_schemas
 from coopnode.shop.orders.addresses import format_address_line
@@ -94,7 +98,10 @@ def print_order(view: rpc_schemas.OrderView) -> None:
 def print_amendment(amendment: AmendmentSchema) -> None:
     """Print what an amendment changes."""
     rows = [
-        (f"{line.title}: {line.previous_quantity} -> {line.quantity} at {line.unit_price.text}", line.amount)
+        (
+            f"{line.title}: {line.previous_quantity} -> {line.quantity} at {_format_unit_price(line.unit_price)}",
+            line.amount,
+        )
         for line in amendment.lines
     ]
     others = (("Discount", amendment.discount), ("Shipping", amendment.shipping_fee))
@@ -182,8 +189,13 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
 def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
     progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
     quantity = f"{line.quantity} {get_unit_symbol(line.unit)}".rstrip()
-    return quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
+    return quantity, line.sku, line.title, _format_unit_price(line.unit_price), line.amount.text, *progress
 
 
 def _format_order_label(view: rpc_schemas.OrderView) -> str:
     return f"Order {view.number or view.id[:SHORT_ID_LENGTH]}"
+
+
+def _format_unit_price(price: UnitPriceSchema) -> str:
+    """Round to a hundredth of the minor unit, as pages do."""
+    return format_minor(round_to_places(Fraction(price.minor), 2), price.currency, price.base_quantity)

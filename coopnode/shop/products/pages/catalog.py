@@ -44,7 +44,13 @@ from coopnode.shop.discounts.pricing import include_contract_offers
 from coopnode.shop.products import maps
 from coopnode.shop.products.home_sites import get_home_site
 from coopnode.shop.products.locations import look_up_location
-from coopnode.shop.products.search_urls import WITHIN_KM, SearchParams, is_member_id, list_result_categories, to_link
+from coopnode.shop.products.search_urls import (
+    SearchParams,
+    is_member_id,
+    list_radii_km,
+    list_result_categories,
+    to_link,
+)
 from coopnode.shop.site.filters import get_gross_price_minor, get_image_path
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES
@@ -124,7 +130,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "map": _build_seller_map(catalog, params, results, near),
                 "location": location,
                 "location_text": "" if is_member_id(params.near) else params.near,
-                "distances_km": WITHIN_KM if node.indexer.locations else (),
+                "distances_km": list_radii_km() if node.indexer.locations else (),
                 "coverage": catalog.get_coverage(),
                 "note": listing_lookup.get_outage_note(node),
                 "categories": ()

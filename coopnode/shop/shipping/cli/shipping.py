@@ -6,15 +6,14 @@ import click
 from msgspec import structs
 
 from coopnode.common.errors import InvalidInputError, parsing_input
-from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
+from coopnode.common.measures import DISTANCE, WEIGHT, parse_weight_rate
+from coopnode.common.money import format_minor, parse_price_input
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.node.cli.option_types import COUNTRY, CURRENCY
 from coopnode.node.inventory.rpc_schemas import GetShopDefaults
 from coopnode.shop.shipping import rpc_schemas
-
-METERS_PER_KM = 1_000
 
 
 @click.group("shipping")
@@ -35,16 +34,20 @@ def shipping() -> None:
 @click.option("--free-from", help="Order value from which shipping is free.")
 @click.option("--minimum", help="Minimum order value.")
 @click.option("--currency", type=CURRENCY, help="Currency of these amounts. Default: the configured currency.")
-@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
+@click.option("--within", help="Maximum distance in kilometers, or such as 5mi.")
 @click.option(
     "--country", "countries", multiple=True, type=COUNTRY, help="Country: its name or two-letter code. Repeatable."
 )
 @click.option("--postcode", "postcodes", multiple=True, help="Deliver only there, such as 79098 or 791*. Repeatable.")
 @click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
 @click.option(
-    "--over", "weight_rates", multiple=True, metavar="KG=FEE", help="Rate for orders heavier than KG. Repeatable."
+    "--over",
+    "weight_rates",
+    multiple=True,
+    metavar="KG=FEE",
+    help="Rate for orders heavier than KG, or 5lb. Repeatable.",
 )
-@click.option("--max-weight", "max_weight_kg", type=click.FloatRange(0.001, 10**6), help="Maximum weight in kilograms.")
+@click.option("--max-weight", help="Maximum weight in kilograms, or such as 70lb.")
 @click.option(
     "--net/--gross",
     "is_net",
@@ -60,12 +63,12 @@ def set_shipping_method(
     free_from: str | None,
     minimum: str | None,
     currency: str | None,
-    within_km: float | None,
+    within: str | None,
     countries: tuple[str, ...],
     postcodes: tuple[str, ...],
     days: str | None,
     weight_rates: tuple[str, ...],
-    max_weight_kg: float | None,
+    max_weight: str | None,
     is_net: bool | None,
     replace: bool,
 ) -> None:
@@ -76,6 +79,8 @@ def set_shipping_method(
     currency = currency or state.load_config().currency
     with parsing_input():
         rates = tuple(parse_weight_rate(text, currency) for text in weight_rates)
+        within_m = None if within is None else DISTANCE.parse_limit(within, decimal=".,")
+        max_weight_g = None if max_weight is None else WEIGHT.parse_limit(max_weight, decimal=".,")
     methods = state.execute(rpc_schemas.ListShippingMethods()).shipping_methods
     saved = [method for method in methods if method.name.casefold().split() == name.casefold().split()]
     if is_net is None and not state.execute(GetShopDefaults()).tax_included:
@@ -88,12 +93,12 @@ def set_shipping_method(
         currency=currency,
         free_from_minor=None if free_from is None else parse_price_input(free_from, currency),
         minimum_minor=None if minimum is None else parse_price_input(minimum, currency),
-        within_m=None if within_km is None else round(within_km * METERS_PER_KM),
+        within_m=within_m,
         countries=countries,
         postcodes=postcodes,
         days=None if days is None else _parse_days(days),
         weight_rates=rates,
-        max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
+        max_weight_g=max_weight_g,
         tax_included=not is_net,
     )
     if not replace:
@@ -112,15 +117,17 @@ def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
 
 
 def _format_row(method: rpc_schemas.ShippingTermsView) -> tuple[str, ...]:
+    country = "US" if method.currency == "USD" else ""
     area = ", ".join((*method.countries, *method.postcodes))
     if method.within_m is not None:
-        area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
+        area = f"within {DISTANCE.format_limit(method.within_m, country)} {area}".rstrip()
     fees = [format_minor(method.fee_minor, method.currency)]
     fees += [
-        f"{format_minor(fee, method.currency)} over {format_milli(grams)} kg" for grams, fee in method.weight_rates
+        f"{format_minor(fee, method.currency)} over {WEIGHT.format_limit(grams, country)}"
+        for grams, fee in method.weight_rates
     ]
     if method.max_weight_g is not None:
-        area = f"{area} up to {format_milli(method.max_weight_g)} kg".lstrip()
+        area = f"{area} up to {WEIGHT.format_limit(method.max_weight_g, country)}".lstrip()
     return (
         method.name,
         ", ".join(fees) + ("" if method.tax_included else " plus tax"),
