@@ -76,7 +76,9 @@ def _get_net_places(currency: str) -> int:
 
 def _recover_gross_prices(net_prices: list[Fraction], tax_bp: int | str, currency: str) -> list[Fraction]:
     """Return the gross prices behind net prices with fractions of a minor unit (233.64 at 7 % is 250), or []."""
-    if all(net.denominator == 1 for net in net_prices):
+    # A net price of 12.5 cents is an ordinary one in Canada, although it makes exactly 14 with 12 %.
+    steps_per_minor = 1 if prices_include_tax(currency) else 100
+    if all((net * steps_per_minor).denominator == 1 for net in net_prices):
         return []
     factor = 1 + Fraction(tax_bp) / _BP_SCALE
     gross_prices = [Fraction(round(net * factor)) for net in net_prices]

@@ -152,8 +152,10 @@ def compute_payment(listing: ListingRecord, quantity: int) -> tuple[int, str]:
 def test_round_trip_keeps_what_the_buyer_pays(
     format_name: str, tmp_path: Path, listing: ListingRecord, is_available: bool
 ) -> None:
-    if listing["currency"] == "USD" and format_name not in ("csv", "ndjson", "ubl"):
-        listing["tax_included"] = False  # The others advertise a net price in whole cents.
+    # In the US, a net price with few decimals stays net. At 25 %, that of a gross price has only one.
+    keeps_gross = format_name in ("csv", "ndjson") or (format_name == "ubl" and listing.get("tax_bp") != 2_500)
+    if listing["currency"] == "USD" and not keeps_gross:
+        listing["tax_included"] = False
     product = ImportedListing("A", listing, (ImportedStockLevel(available=is_available),))
     (imported,) = read_listings(export_to_file(format_name, [product], tmp_path), currency="CHF")
     assert isinstance(imported, ImportedListing)
