@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from typing import Any
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.operations import load_order
@@ -17,11 +18,11 @@ env = sample_shops.env
 texas = sample_shops.texas
 
 
-def sell_with_code(env: OrderEnvironment, quantity: int = 1, **terms: str) -> Any:
+def sell_with_code(env: OrderEnvironment, quantity: int = 1, sku: str = "drill", **terms: str) -> Any:
     context = env.net["anna"].context
     context.config = dataclasses.replace(context.config, currency="USD")
     run(env, SetDiscountCode, code="SALE", **terms)
-    items = [{"sku": "drill", "quantity": quantity}]
+    items = [{"sku": sku, "quantity": quantity}]
     return run(env, CreateOrder, items=items, discount_code="SALE", customer={"name": "Gil"})
 
 
@@ -55,3 +56,9 @@ def test_later_discounts_are_credited(texas: OrderEnvironment) -> None:
     [note] = texas.net["bert"].context.write(load_order, bytes.fromhex(thread)).credit_notes
     assert (note.total.net_minor, note.total.total_minor) == (1_000, 10_825 - 9_743)
     assert run(texas, AmendOrder, order=thread, changes={"discount_minor": 500})["total"]["minor"] == 9_243
+
+
+def test_percentage_follows_a_quantity_price(texas: OrderEnvironment) -> None:
+    saw = {"title": "Saw", "price_minor": 10_000, "price_tiers": [[5, 8_000]], "currency": "USD"}
+    run(texas, AddListing, sku="saw", listing=saw)
+    assert preview(texas, sell_with_code(texas, sku="saw", percent="10"), saw=5) == 38_970  # 360.00 and tax

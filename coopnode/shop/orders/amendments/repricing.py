@@ -199,6 +199,26 @@ def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: 
     return drafts.set_prices(draft, prices)
 
 
+def _keep_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
+    """Let the percentage of the order's discount code follow the unit prices that a draft changes."""
+    if terms is None or not terms.discount_bp:
+        return draft
+    prices = {}
+    for number, (before, after) in enumerate(zip(order.total.lines, draft.total.lines, strict=True)):
+        if before.amount_minor != after.amount_minor and after.quoted.get("allowance_reason") == terms.code:
+            is_before_tax = "markdown_minor" in after.quoted
+            old_minor, new_minor = (
+                terms.compute_discount(codes.get_discountable_minor(line, is_before_tax=is_before_tax))
+                for line in (before, after)
+            )
+            name = "markdown_minor" if is_before_tax else "allowance_minor"
+            amount_minor = max(0, getattr(before, name) + new_minor - old_minor)
+            prices[number] = get_price(after.quoted) | cast(
+                "LinePrice", {name: drafts.spread_amount(after, amount_minor)}
+            )
+    return drafts.set_prices(draft, prices)
+
+
 def _restore_amount(terms: codes.CodeTerms, draft: OrderState) -> OrderState:
     """Give added goods the part of a code's fixed amount that removed goods took with them."""
     quoted = compute_total(list_quoted_lines((draft.quote or {})["lines"]))
@@ -267,7 +287,7 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
         if has_same_base and not (is_higher and (has_grown or not can_raise)):
             allowance = select_fields(get_price(line.quoted), *drafts.DISCOUNT_FIELDS)
             prices[number] = get_price(new) | allowance
-    draft = drafts.set_prices(draft, prices)
+    draft = _keep_percentage(codes.find_order_terms(mailbox.tx, draft), draft, drafts.set_prices(draft, prices))
     old_method = _find_method(draft, old_quote)
     new_method = _find_method(draft, new_quote)
     if old_method is None or new_method is None or old_method["fee_minor"] == new_method["fee_minor"]:
