@@ -60,3 +60,8 @@ def count_sales(
 @Hook
 def profile_changed(tx: Transaction, context: NodeContext) -> None:
     """Update what is derived from the member's profile."""
+
+
+@Hook
+def node_started(tx: Transaction, context: NodeContext) -> None:
+    """Publish what an earlier version did not. Runs once, soon after each start."""

@@ -35,7 +35,6 @@ MAX_RETENTION_YEARS = 30
 SETTINGS_KEY = INVOICE_SETTINGS_KEY
 ACCOUNT_DETAIL = "iban"
 """The field under which the identifier of a bank account of any scheme is paused."""
-_ORIGIN_CHECKED_KEY = "tax_origin_checked"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
 
@@ -108,13 +107,6 @@ def load_taxing_terms(tx: Transaction, context: NodeContext) -> SellerTerms:
     if publish_origin(tx, context, terms, asdict(load_invoice_settings(tx))):
         return SellerTerms(tx, context, context.member_id)
     return terms
-
-
-def publish_origin_once(tx: Transaction, context: NodeContext) -> None:
-    """Publish the place of a shop that was set up with version 0.3. Later changes publish it themselves."""
-    if not tx.meta.get_int(_ORIGIN_CHECKED_KEY):
-        load_taxing_terms(tx, context)
-        tx.meta.set_int(_ORIGIN_CHECKED_KEY, 1)
 
 
 def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:

@@ -22,7 +22,6 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
 from coopnode.shop.buyers.guests import expiry, limits, retention
-from coopnode.shop.invoices.settings import publish_origin_once
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import (
     automatic_texts,
@@ -274,7 +273,6 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     indexing.index_earlier_sales(mailbox.tx, mailbox.context)
     if not mailbox.can_auto_reply:
         return
-    publish_origin_once(mailbox.tx, mailbox.context)
     with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
         treasury_reporting.publish_accounts(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS

@@ -8,6 +8,6 @@ MANIFEST = Manifest(
     operations={"operations": ["tax"]},
     commands={"tax": Command("cli:tax", "Selling", "Manage tax rates by destination.")},
     admin_routes={"admin.rates": ["/admin/taxes"], "admin.suggestions": ["/admin/taxes/suggestions"]},
-    hooks={"node_hooks": ["profile_changed"]},
+    hooks={"node_hooks": ["node_started", "profile_changed"]},
     menu=[MenuEntry("payments", Message("Taxes"), "/admin/taxes", "invoices:read", position=20)],
 )
