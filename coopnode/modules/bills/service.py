@@ -76,7 +76,9 @@ def list_payments(tx: Transaction) -> list[BillRecord]:
 
 def list_documents(tx: Transaction, context: NodeContext) -> list[BillRecord]:
     """Return the invoices and credit notes, oldest first, with those known only from the co-op's journal."""
-    records = [parse_record(value, b"", value["member"]) for value in reports.load_journal(tx, context).invoices]
+    records = [
+        parse_record(value, b"", value["member"]) for value in reports.load_journal(tx, context).invoices.values()
+    ]
     records += tx.table(BillTable).list_all()
     return list({(record.key, record.number): record for record in records if record.event == DOCUMENT}.values())
 

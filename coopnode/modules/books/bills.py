@@ -1,66 +1,79 @@
-"""Book commissions earned as sales, and invoices for fees and commissions owed as purchases."""
+"""The ledger entries of commissions: sales for the storefront's owner, and expenses for the seller."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
+from datetime import date
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
-from coopnode.common.i18n import to_date, to_entered_date
-from coopnode.common.money import format_tax_rate
+from coopnode.common.i18n import format_month, to_date, to_entered_date
 from coopnode.modules.bills import service
-from coopnode.modules.bills.tables import BillRecord
-from coopnode.modules.books.rpc_schemas import BookEntry
+from coopnode.modules.bills.tables import BillKey, BillRecord
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, DOCUMENT
+from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, FEE
 from coopnode.shop.invoices.tax_ids import get_vat_country
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.periods import get_month_end
+from coopnode.shop.treasury.books import ACCRUAL, add_bill
 
-ID_PREFIX = "bill "
 
-
-def iter_entries(tx: Transaction, context: NodeContext, is_seller: bool) -> Iterator[BookEntry]:
-    """Yield the documents and payments of one side."""
-    for record in (*service.list_documents(tx, context), *service.list_payments(tx)) if context.coop else ():
+def iter_entries(tx: Transaction, context: NodeContext) -> Iterator[LedgerEntry]:
+    """Yield the documents, the payments, and what is due without a document."""
+    uninvoiced = Counter({key: balance.total_minor for key, balance in service.load_commissions(tx).items()})
+    for record in service.list_documents(tx, context):
+        if record.key.charge != FEE:
+            uninvoiced[record.key] -= record.amount_minor
+            yield _build_document(tx, context, record)
+    for record in service.list_payments(tx):
         key = record.key
-        day = to_entered_date(record.at_ms, context.config.zone)
-        if (key.creditor if is_seller else key.debtor) != context.member_id or not record.thread_id:
-            continue
-        party = CatalogReader(tx, context).get_member_name(key.debtor if is_seller else key.creditor or record.author)
-        entry = BookEntry(ID_PREFIX + record.thread_id.hex(), "payment", day, day, key.currency, record.sent_ms)
-        entry = replace(
-            entry, order_id=key.reference, party=party, is_centrally_billed=key.charge == CLEARED_COMMISSION
+        yield replace(
+            _start_entry(tx, context, key, to_entered_date(record.at_ms, context.config.zone)),
+            # The ID is the same if the payment is entered again after a restore.
+            id=f"{key.reference} {key.creditor.hex()} {record.number} {record.amount_minor}",
+            type="payment",
+            sent_ms=record.sent_ms,
+            paid_minor=record.amount_minor,
+            payment_method="transfer",
+            payment_id=key.reference,
         )
-        if record.event == DOCUMENT:
-            yield _build_document(tx, context, record, entry, is_seller)
-        else:  # the ID is the same if it is entered again after a restore
-            entry = replace(entry, id=f"{key.reference} {key.creditor.hex()} {record.number} {record.amount_minor}")
-            yield replace(entry, paid_minor=record.amount_minor, payment_method="transfer", payment_id=key.reference)
+    for key, amount_minor in uninvoiced.items():
+        entry = _start_entry(tx, context, key, get_month_end(key.month))
+        account = entry.account if entry.is_purchase else Account.COMMISSION_INCOME
+        yield replace(entry, account=account, net_minor=amount_minor)
 
 
-def _build_document(
-    tx: Transaction, context: NodeContext, record: BillRecord, entry: BookEntry, is_seller: bool
-) -> BookEntry:
-    day = to_date(record.at_ms, zone := context.config.zone)
+def _start_entry(tx: Transaction, context: NodeContext, key: BillKey, day: date) -> LedgerEntry:
+    is_owed = key.debtor == context.member_id
+    return LedgerEntry(
+        id=f"{key.reference} {key.creditor.hex()}",
+        type=ACCRUAL,
+        day=day,
+        document_day=day,
+        currency=key.currency,
+        order_id=f"{key.reference} {key.creditor.hex()}" if is_owed else key.reference,
+        party=CatalogReader(tx, context).get_member_name(key.creditor if is_owed else key.debtor),
+        is_centrally_billed=key.charge == CLEARED_COMMISSION,
+        account=Account.COMMISSION_EXPENSE if is_owed else Account.SALES,
+        is_purchase=is_owed,
+        description=format_month(key.month),
+    )
+
+
+def _build_document(tx: Transaction, context: NodeContext, record: BillRecord) -> LedgerEntry:
+    zone = context.config.zone
+    entry = _start_entry(tx, context, record.key, to_date(record.at_ms, zone))
+    entry = replace(entry, id=f"bill {record.thread_id.hex()}", sent_ms=record.sent_ms)
     if invoice := service.find_invoice(tx, record):
-        other = invoice.buyer if is_seller else invoice.seller
+        other = invoice.seller if entry.is_purchase else invoice.buyer
         home = invoice.seller.country
         country = (
             get_vat_country(invoice.buyer.vat_id) or invoice.buyer.country if record.tax_category == "AE" else home
         )
         entry = replace(entry, party=other.name, party_vat_id=other.vat_id, country=country, is_foreign=country != home)
-        entry = replace(entry, due=str(to_date(invoice.due_ms, zone)) if is_seller and invoice.due_ms else "")
-    return replace(
-        entry,
-        type="credit_note" if record.credits else "invoice",
-        day=day,
-        document_day=day,
-        number=record.number,
-        invoice=record.credits or record.number,
-        tax_category=record.tax_category,
-        tax_percent=format_tax_rate(record.tax_bp),
-        net_minor=record.net_minor,
-        tax_minor=record.tax_minor,
-        rounding_minor=record.amount_minor - record.net_minor - record.tax_minor,
-    )
+        entry = replace(entry, due=str(to_date(invoice.due_ms, zone)) if invoice.due_ms else "")
+    return add_bill(entry, record.key.month, asdict(record))

@@ -27,15 +27,16 @@ def books() -> None:
 @add_command(books, "export", "documents.zip 2027-Q1", "EXTF_01.csv --format datev --consultant 1001 --client 1")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
 @click.argument("period", default="")
-@click.option("--format", type=click.Choice(schemas.EXPORT_FORMATS), help="Default: zip for a .zip file, else journal.")
+@click.option("--format", type=click.Choice(schemas.EXPORT_FORMATS), help="Default: by FILE's extension.")
 @click.option("--currency", type=CURRENCY, help="Only this currency.")
 @click.option("--consultant", type=int, help="DATEV consultant number.")
 @click.option("--client", type=int, help="DATEV client number.")
 @click.option("--chart", type=click.Choice(("03", "04")), help="DATEV chart of accounts (SKR). Default: 03.")
-@click.option("--account", "accounts", multiple=True, metavar="NAME=NUMBER", help="DATEV account. Repeatable.")
+@click.option("--account", "accounts", multiple=True, metavar="CODE=NUMBER", help="An account's number, this once.")
+@click.option("--coop", is_flag=True, help="The co-op's books instead of your shop's.")
 def export_books(state: CliContext, /, file: Path, **options: object) -> None:
-    """Write a period's journal, DATEV postings, documents, or list of sales or purchases to FILE."""
-    options["format"] = options["format"] or (file.suffix.lower() == ".zip" and "zip")
+    """Write a period's postings, documents, or list of sales or purchases to FILE."""
+    options["format"] = options["format"] or {".zip": "zip", ".journal": "hledger"}.get(file.suffix.lower())
     result = state.execute(parse_request(schemas.ExportBooks, {key: value for key, value in options.items() if value}))
     file.write_bytes(result.content)
     output.exit_if_json({"file": str(file), "warnings": result.warnings})
@@ -67,7 +68,7 @@ def _print_report(report: schemas.BookReport) -> None:
     for table in (table for table in report.tables.values() if table.rows):
         output.print_line()
         output.print_line(str(table.title))
-        rows = ([*row.labels, *(amount.text for amount in row.amounts)] for row in table.rows)
+        rows = ([*row.texts, *(amount.text for amount in row.amounts)] for row in table.rows)
         output.print_table(list(map(str, table.columns)), rows)
     for warning in report.warnings:
         output.print_line(str(warning))
@@ -75,5 +76,17 @@ def _print_report(report: schemas.BookReport) -> None:
         output.print_line(f"Run `coopnode books complete {report.first_day}..{report.last_day}`.")
 
 
+def _print_accounts(result: schemas.AccountList) -> None:
+    rows = ((row.title, row.code, row.number, row.name) for row in result.accounts)
+    output.print_table(("account", "code", "your number", "your name"), rows, empty="Nothing is booked yet.")
+
+
+def _print_closing(report: schemas.BookReport) -> None:
+    for text in (f"Closed until {report.closed_until}.", *report.warnings):
+        output.print_line(str(text))
+
+
+add_operation(books, schemas.ListAccounts, _print_accounts, "")
+add_operation(books, schemas.MapAccount, "Saved.", "revenue --number 200 --name Sales")
 add_operation(books, schemas.GetBookReport, _print_report, "2027-01")
-add_operation(books, schemas.CloseBooks, "Closed until {result.closed_until}.", "2027-01")
+add_operation(books, schemas.CloseBooks, _print_closing, "2027-01", "2027 --coop")

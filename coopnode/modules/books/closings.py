@@ -1,61 +1,121 @@
-"""Keep closings in the member's signed catalog, which comes back from other members after a restore.
+"""A shop's closed periods: their stored entries, and the corrections that fall into the open period.
 
-The record has no figures. The time of a closing says which entries it had, and a digest whether all are back.
+Closings are also in the member's signed catalog, which comes back from other members after a restore. That record
+has no figures. The time of a closing says which entries it had, and a digest whether all sales are back.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from datetime import date
 from typing import NamedTuple
 
-from coopnode.modules.books.rpc_schemas import BookEntry
+from msgspec.structs import replace
+
+from coopnode.common.i18n import Message
+from coopnode.modules.books.tables import BookTable, EncodedEntries
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
+from coopnode.shop.ledger.entries import LedgerEntry, add_up
+from coopnode.shop.ledger.periods import apply_closings
 
 MAX_CLOSINGS = 36
+CLOSED_DAY_KEY = "books_closed_day"
+"""The key in `meta` of the last stored day's ordinal."""
+CLOSED_AT_KEY = "books_closed_at_ms"
+_LEDGER_START_KEY = "books_ledger_start"
+"""The ordinal of the day after those that release 0.3 closed, which have nothing but sales and their payments."""
 
 
 class BookClosing(NamedTuple):
-    """The ordinal of a period's last day, when it was closed, and the digest of all entries until that day."""
+    """The ordinal of a period's last day, when it was closed, and the digest of all sales until that day."""
 
     ordinal: int
     closed_ms: int
     digest: bytes
 
 
-def list_closings(tx: Transaction, context: NodeContext, *, only_restored: bool = False) -> list[BookClosing]:
-    """Return the latest closings, oldest first; optionally only those made before a restore."""
-    data = own_records.get_own_record(tx, context, POLICY, CLOSINGS_KEY)
-    rows = [BookClosing(*row) for row in decode_record(POLICY, CLOSINGS_KEY, data)["closings"]] if data else []
-    return [row for row in rows if not only_restored or row.closed_ms <= tx.meta.get_int(RESTORED_AT_KEY)]
+class PreparedClosing(NamedTuple):
+    """What a closing will store, computed from a snapshot in which *open_day* was the first open day."""
+
+    closing: BookClosing
+    open_day: date
+    entries: EncodedEntries
+    event_counts: dict[bytes, int]
+    warnings: list[Message]
 
 
-def publish_closing(tx: Transaction, context: NodeContext, last_day: date, entries: Iterable[BookEntry]) -> None:
-    """Add a closing, unless that day is closed already."""
-    rows = list_closings(tx, context)
-    ordinal = last_day.toordinal()
-    if not rows or rows[-1].ordinal < ordinal:
-        rows.append(BookClosing(ordinal, context.env.now_ms(), compute_digest(entries, ordinal)))
-        record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, rows[-MAX_CLOSINGS:]))}
+class ClosedPeriods:
+    """What is closed."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        ordinal = tx.meta.get_int(CLOSED_DAY_KEY)
+        self.entries = tx.table(BookTable).list_entries()
+        self.open_day = date.fromordinal(ordinal + 1)
+        """The first day whose entries are not stored."""
+        self._ledger_start = date.fromordinal(tx.meta.get_int(_LEDGER_START_KEY) or ordinal + 1)
+        closings = _list_closings(tx, context)
+        self._restored = [row for row in closings if row.closed_ms <= tx.meta.get_int(RESTORED_AT_KEY)]
+        ordinal = max([ordinal, *(row.ordinal for row in closings)])
+        self.last_day = date.fromordinal(ordinal) if ordinal else None
+        self._by_id = _group_by_id(self.entries)
+
+    def list_changes(self, entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
+        """Return what some events' current entries add to their stored ones, on days that are not stored."""
+        changes = (change for parts in _group_by_id(entries).values() for change in self._iter_changes(parts))
+        return [self._move(change) for change in changes if not change.is_empty]
+
+    def is_incomplete(self, entries: list[LedgerEntry], last_day: date) -> bool:
+        """Return whether the entries up to a day differ from those that were closed before a restore."""
+        closings = [row for row in self._restored if row.ordinal <= last_day.toordinal()]
+        return bool(closings) and closings[-1].digest != compute_digest(entries, closings[-1].ordinal)
+
+    def _iter_changes(self, parts: list[LedgerEntry]) -> Iterator[LedgerEntry]:
+        undone = [-entry for entry in self._by_id.get(parts[0].id, ())]
+        if not undone:
+            yield from parts
+        elif not add_up(parts + undone).is_empty:
+            yield add_up([part for part in parts if part.day < self.open_day] + undone)
+            yield from (part for part in parts if part.day >= self.open_day)
+
+    def _move(self, entry: LedgerEntry) -> LedgerEntry:
+        if not entry.is_sale and entry.document_day < self._ledger_start:
+            entry = replace(entry, day=entry.document_day, is_opening=True)
+        closings = ((date.fromordinal(row.ordinal), entry.sent_ms <= row.closed_ms) for row in self._restored)
+        return apply_closings(entry.move_to(self.open_day), closings)
+
+
+def save_closing(tx: Transaction, context: NodeContext, prepared: PreparedClosing) -> None:
+    """Store and publish a closing. The caller must have checked that its `open_day` is still the first."""
+    closing = prepared.closing
+    rows = _list_closings(tx, context)
+    if not rows or rows[-1].ordinal < closing.ordinal:
+        record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, [*rows, closing][-MAX_CLOSINGS:]))}
         own_records.publish_records(tx, context, [(POLICY, CLOSINGS_KEY, record)])
+    tx.table(BookTable).add(prepared.entries, prepared.event_counts)
+    tx.meta.set_int(_LEDGER_START_KEY, tx.meta.get_int(_LEDGER_START_KEY) or prepared.open_day.toordinal())
+    tx.meta.set_int(CLOSED_DAY_KEY, max(closing.ordinal, tx.meta.get_int(CLOSED_DAY_KEY)))
+    tx.meta.set_int(CLOSED_AT_KEY, closing.closed_ms)
 
 
-def compute_digest(entries: Iterable[BookEntry], ordinal: int) -> bytes:
-    """Hash the IDs of the entries up to a day."""
-    ids = sorted(entry.id for entry in entries if entry.day.toordinal() <= ordinal)
+def compute_digest(entries: Iterable[LedgerEntry], ordinal: int) -> bytes:
+    """Hash the IDs of the sales' entries up to a day."""
+    ids = sorted({entry.id for entry in entries if entry.is_sale and entry.day.toordinal() <= ordinal})
     return hashlib.sha256(f"{ordinal} {' '.join(ids)}".encode()).digest()[:4]
 
 
-def get_booking_day(entry: BookEntry, restored: Sequence[BookClosing], open_day: date) -> date:
-    """Return the day that an entry had in a closing from before a restore, or else the first possible open day."""
-    ordinal = entry.day.toordinal()
-    for closing in restored:
-        if ordinal <= closing.ordinal and entry.sent_ms <= closing.closed_ms:
-            return date.fromordinal(ordinal)
-        ordinal = max(ordinal, closing.ordinal + 1)
-    return max(date.fromordinal(ordinal), open_day)
+def _list_closings(tx: Transaction, context: NodeContext) -> list[BookClosing]:
+    data = own_records.get_own_record(tx, context, POLICY, CLOSINGS_KEY)
+    return [BookClosing(*row) for row in decode_record(POLICY, CLOSINGS_KEY, data)["closings"]] if data else []
+
+
+def _group_by_id(entries: Iterable[LedgerEntry]) -> dict[str, list[LedgerEntry]]:
+    groups = defaultdict(list)
+    for entry in entries:
+        groups[entry.id].append(entry)
+    return groups

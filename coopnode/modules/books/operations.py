@@ -1,28 +1,28 @@
-"""RPC operations on the books."""
+"""RPC operations on the books of the shop and of the co-op."""
 
 from __future__ import annotations
 
 import io
 import re
-from calendar import monthrange
-from collections.abc import Iterable
-from contextlib import suppress
-from datetime import date, datetime, timedelta
-from functools import cache, partial
+from datetime import UTC, date, datetime
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message, to_date
-from coopnode.modules.bills.service import load_attachment
-from coopnode.modules.books import bills, closings, exports, reports, service
+from coopnode.modules.bills.service import list_documents, load_attachment
+from coopnode.modules.books import MODULE, checks, closings, reports, tax_dates
 from coopnode.modules.books import rpc_schemas as schemas
-from coopnode.modules.books.tables import BookTable
+from coopnode.modules.books.service import ShopBooks
+from coopnode.modules.books.tables import BookTable, encode_entries
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.runtime.backups import hooks as backup_hooks
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -31,71 +31,86 @@ from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.models import DocumentFormat
 from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.settings import load_invoice_settings
+from coopnode.shop.ledger import accounts, datev, exports
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.mapping import load_mapping, save_mapping
+from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end, parse_date_range
+from coopnode.shop.ledger.postings import post
 from coopnode.shop.orders import operations as orders
 from coopnode.shop.orders import seller_automation, sending
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.taxes.decision import follows_eu_rules
-from coopnode.shop.taxes.table import TaxTable
+from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer
+from coopnode.shop.treasury.reports import is_treasurer
 
-_CLOSED_AT_KEY = "books_closed_at_ms"
+if TYPE_CHECKING:
+    from coopnode.node.runtime.node_runtime import NodeRuntime
+
+_CSV_LAYOUTS = {
+    "journal": exports.write_journal,
+    "sales": exports.write_list,
+    "purchases": exports.write_list,
+    "quickbooks": exports.write_quickbooks,
+    "xero": exports.write_xero,
+}
+_ACCOUNT_NAME = re.compile(r"(\w[^;]{0,150})?")
+_ACCOUNT_NUMBER = re.compile(r"(\w[\w./-]{0,19})?", re.ASCII)
+
+
+class _Books(NamedTuple):
+    """The shop's or the co-op's books, up to the end of a period."""
+
+    period: DateRange
+    entries: list[LedgerEntry]
+    closed_until: date | None
+    country: str
+    warnings: list[Message]
+    undocumented: list[str]
+    earlier_purchases: list[LedgerEntry]
+    """Those in the periods that release 0.3 closed, on their own days."""
 
 
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
     """Return the figures of a period."""
-    first, last = _parse_period(context, request.period)
-    books = service.load_books(tx, context, last)
-    ordinal = tx.meta.get_int(service.CLOSED_DAY_KEY)
-    ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(tx, context))])
-    closed = str(date.fromordinal(ordinal)) if ordinal else ""
-    tax_table = SellerTerms(tx, context, context.member_id).tax_table
-    origin = tax_table.origin
-    get_customer = partial(_get_customer, tx, context)
-    tables = reports.build_tables(books.entries, first, get_customer, is_in_eu=follows_eu_rules(origin))
-    warnings = _list_warnings(tx, context, books)
-    if numbers := _list_without_local_tax(tax_table, (entry for entry in books.entries if entry.day >= first)):
-        warnings.append(
-            Message(
-                "Orders charged no local tax, because your table lacked their postal code: {count}, such as {number}.",
-                count=len(numbers),
-                number=numbers[0],
-            )
-        )
-    if not (context.config.time_zone or follows_eu_rules(origin)):
-        warnings.append(
-            Message(
-                "Sales may be on the wrong day. Set your time zone under Settings (`coopnode config set time_zone`)."
-            )
-        )
-    if tables["advances"].rows and origin.country != "US":  # Directive 2006/112/EC, Article 65
-        warnings.append(
-            Message(
-                "The tax figures include an advance payment only once you invoice it, but VAT is usually due on "
-                "receipt."
-            )
-        )
-    return schemas.BookReport(str(first), str(last), closed, books.undocumented, warnings, tables)
+    books = _load_books(tx, context, request.period, is_coop=request.coop)
+    first, last = books.period
+    is_in_eu = follows_eu_rules(SellerTerms(tx, context, context.member_id).tax_table.origin)
+    return schemas.BookReport(
+        first_day=str(first),
+        last_day=str(last),
+        closed_until=str(books.closed_until or ""),
+        undocumented=books.undocumented,
+        warnings=books.warnings,
+        tables=reports.build_tables(books.entries, first, partial(_get_customer, tx, context), is_in_eu=is_in_eu),
+        can_close=not request.coop or is_treasurer(tx, context),
+    )
 
 
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
-    """Return a period's entries or documents as a file."""
+    """Return a period's entries or documents as a file. Raises InvalidInputError."""
     if request.format not in schemas.EXPORT_FORMATS:
         name = truncate_input(request.format)
         choices = ", ".join(schemas.EXPORT_FORMATS)
         raise InvalidInputError("Unknown file format '{name}'. Choose one of: {choices}.", name=name, choices=choices)
-    first, last = _parse_period(context, request.period)
-    books = service.load_books(
-        tx, context, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER
-    )
-    entries = [entry for entry in books.entries if entry.day >= first and request.currency in ("", entry.currency)]
-    warnings = _list_warnings(tx, context, books)
-    stem = f"{first}_{last}"
+    books = _load_books(tx, context, request.period, is_coop=request.coop)
+    mapping = load_mapping(tx, is_coop=request.coop)
+    mapping.numbers |= {code: number for code, _, number in (text.partition("=") for text in request.accounts)}
+    export = exports.LedgerExport(_select_entries(books, request), books.period, mapping, books.country)
+    stem = f"{'coop_' if request.coop else ''}{books.period.first}_{books.period.last}"
+    warnings = books.warnings
     if request.format == "zip":
-        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(tx, context, entries, warnings), warnings)
+        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(tx, context, export, warnings), warnings)
+    if request.format == "hledger":
+        return schemas.BookFile(f"{stem}.journal", exports.write_hledger(export).encode(), warnings)
     if request.format == "datev":
         now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
-        return schemas.BookFile(f"EXTF_{stem}.csv", exports.write_datev(entries, request, first, last, now), warnings)
-    write = exports.write_journal if request.format == "journal" else exports.write_list
-    return schemas.BookFile(f"{request.format}_{stem}.csv", write(entries), warnings)
+        client = datev.DatevClient(request.consultant, request.client, request.chart)
+        return schemas.BookFile(f"EXTF_{stem}.csv", datev.write_datev(export, client, now), warnings)
+    # Spreadsheets need a byte order mark, but an importer may take it for part of the first heading.
+    encoding = "utf-8" if request.format in ("quickbooks", "xero") else "utf-8-sig"
+    content = _CSV_LAYOUTS[request.format](export).encode(encoding)
+    return schemas.BookFile(f"{request.format}_{stem}.csv", content, warnings)
 
 
 def issue_missing(
@@ -103,10 +118,10 @@ def issue_missing(
 ) -> schemas.IssuedDocuments:
     """Issue an order's missing documents. A consumer whose address is incomplete gets a receipt."""
     mailbox = MessageBox(tx, context)
-    last = _parse_period(context, request.period)[1]
+    last = _parse_period(context, request.period).last
     thread_id = orders.find_order(tx, request.order, OrderSide.SELLER).thread_id
     before = order = orders.load_order(tx, thread_id)
-    while missing := service.find_missing_document(context, order, last):
+    while missing := tax_dates.find_missing_document(order, last, context.config.zone, context.env.now_ms()):
         kind, fields = missing
         with sending.checking_event():
             draft = issuing.draft_invoice(tx, context, thread_id, order, kind, fields)
@@ -119,104 +134,186 @@ def issue_missing(
 
 
 def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> schemas.BookReport:
-    """Store all entries up to the end of a period. Closing it again changes nothing."""
-    mailbox = MessageBox(tx, context)
-    last = _parse_period(context, request.period)[1]
-    if last >= (today := to_date(context.env.now_ms(), context.config.zone)):
-        raise InvalidInputError("A period can be closed only after its last day.")
-    seller_automation.require_recovered(mailbox)
-    if (books := service.load_books(tx, context, last)).undocumented:
-        raise InvalidInputError("{reason}", reason=_list_warnings(tx, context, books)[0])
-    if faults := _list_restore_faults(mailbox.tx, mailbox.context):
-        raise InvalidInputError(faults[0])
-    closings.publish_closing(tx, context, last, books.entries)
-    tx.table(BookTable).add(books.entries, books.event_counts)
-    tx.table(BookTable).erase_names(f"{today.year - load_invoice_settings(tx).retention_years}-01-01")
-    tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
-    tx.meta.set_int(_CLOSED_AT_KEY, context.env.now_ms())
-    return get_report(tx, context, schemas.GetBookReport(request.period))
+    """Make all figures up to the end of a period final. Closing it again changes nothing. Raises NodeError."""
+    if request.coop:
+        _close_coop_books(tx, context, request)
+        return get_report(tx, context, schemas.GetBookReport(request.period, coop=True))
+    prepared = _prepare_closing(tx, context, request)
+    _save_closing(tx, context, prepared)
+    return replace(get_report(tx, context, schemas.GetBookReport(request.period)), warnings=prepared.warnings)
 
 
-def _list_without_local_tax(table: TaxTable, entries: Iterable[schemas.BookEntry]) -> list[str]:
-    """Return the numbers of the orders that paid only the state's tax, in states that have local ones too."""
-    has_gaps = cache(table.has_local_gaps)
-    state_only = (entry for entry in entries if len(entry.named_taxes) == 1 and entry.tax_minor)
-    return sorted({entry.order for entry in state_only if has_gaps(entry.place)})
+async def _close_on_node(node: NodeRuntime, request: schemas.CloseBooks) -> schemas.BookReport:
+    """Work from a snapshot, so that sales go on. What is backdated meanwhile lands in the open period."""
+    if request.coop:
+        return await node.transact(request)
+    prepared = await node.read(_prepare_closing, node.context, request)
+    await node.run_action(lambda tx: _save_closing(tx, node.context, prepared))
+    return replace(await node.transact(schemas.GetBookReport(request.period)), warnings=prepared.warnings)
 
 
-def _get_customer(tx: Transaction, context: NodeContext, entry: schemas.BookEntry) -> str:
+def list_accounts(tx: Transaction, context: NodeContext, request: schemas.ListAccounts) -> schemas.AccountList:
+    """Return the accounts that have postings or a mapping."""
+    entries = CoopBooks(tx, context).entries if request.coop else ShopBooks(tx, context, date.max).entries
+    mapping = load_mapping(tx, is_coop=request.coop)
+    used = {code for entry in entries for posting in post(entry) for code in (posting.account.value, posting.code)}
+    return schemas.AccountList(
+        [
+            schemas.AccountView(
+                code, reports.get_account_name(code), mapping.names.get(code, ""), mapping.numbers.get(code, "")
+            )
+            for code in sorted({*used, *mapping.names, *mapping.numbers}, key=accounts.get_position)
+        ]
+    )
+
+
+def map_account(tx: Transaction, _context: NodeContext, request: schemas.MapAccount) -> schemas.AccountView:
+    """Save what the bookkeeper calls an account. Raises InvalidInputError."""
+    code = request.account.strip()
+    if accounts.find_account(code) is None or not _ACCOUNT_NAME.fullmatch(code) or not code.isprintable():
+        raise InvalidInputError(
+            "There is no account '{name}'. See `coopnode books accounts`.", name=truncate_input(code)
+        )
+    mapping = load_mapping(tx, is_coop=request.coop)
+    changes = (request.name, _ACCOUNT_NAME, mapping.names), (request.number, _ACCOUNT_NUMBER, mapping.numbers)
+    for entered, pattern, values in changes:
+        text = values.pop(code, "")
+        text = text if entered is None else " ".join(entered.split())
+        if not (pattern.fullmatch(text) and text.isprintable()):
+            raise InvalidInputError(
+                "'{text}' is no valid account name or number. Start with a letter or digit, and keep it short.",
+                text=truncate_input(text),
+            )
+        if text:
+            values[code] = text
+    save_mapping(tx, mapping, is_coop=request.coop)
+    return schemas.AccountView(
+        code, reports.get_account_name(code), mapping.names.get(code, ""), mapping.numbers.get(code, "")
+    )
+
+
+def _load_books(tx: Transaction, context: NodeContext, period_text: str, *, is_coop: bool) -> _Books:
+    period = _parse_period(context, period_text, is_coop=is_coop)
+    if is_coop:
+        coop = CoopBooks(tx, context)
+        entries = [entry for entry in coop.entries if entry.day <= period.last]
+        country = coop.journal.issuer.get("country") or get_shop_country(tx, context)
+        gaps = list(checks.iter_coop_gaps(tx, context, coop, period))
+        return _Books(period, entries, coop.closed_until, country, gaps, [], [])
+    shop = ShopBooks(tx, context, period.last)
+    warnings = list(checks.iter_shop_warnings(tx, context, shop, period))
+    opening = (entry for entry in (*shop.closed.entries, *shop.derived) if entry.is_opening and entry.is_purchase)
+    earlier = [replace(entry, day=entry.document_day) for entry in opening]
+    return _Books(period, shop.entries, shop.closed.last_day, shop.country, warnings, shop.undocumented, earlier)
+
+
+def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerEntry]:
+    entries = books.entries
+    if request.format == "purchases":
+        entries = books.earlier_purchases + [entry for entry in entries if entry.is_purchase and not entry.is_opening]
+    elif request.format in ("sales", "zip"):
+        entries = [entry for entry in entries if entry.is_sale or (request.coop and entry.number)]
+    return [entry for entry in books.period.select(entries) if request.currency in ("", entry.currency)]
+
+
+def _prepare_closing(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> closings.PreparedClosing:
+    period = _parse_finished_period(context, request)
+    last = period.last
+    books = ShopBooks(tx, context, last)
+    for blocker in checks.iter_shop_blockers(tx, context, books):
+        raise InvalidInputError(blocker)
+    digest = closings.compute_digest(books.entries, last.toordinal())
+    return closings.PreparedClosing(
+        closings.BookClosing(last.toordinal(), books.read_ms, digest),
+        books.closed.open_day,
+        encode_entries((entry for entry in books.derived if entry.day <= last), books.closed.entries),
+        books.event_counts,
+        list(checks.iter_shop_warnings(tx, context, books, period)),
+    )
+
+
+def _save_closing(tx: Transaction, context: NodeContext, prepared: closings.PreparedClosing) -> None:
+    seller_automation.require_recovered(MessageBox(tx, context))
+    if tx.meta.get_int(closings.CLOSED_DAY_KEY) + 1 != prepared.open_day.toordinal():
+        raise InvalidInputError("Someone has just closed a period. Look at the report again.")
+    tx.modules.enable(MODULE)
+    closings.save_closing(tx, context, prepared)
+    year = _get_today(context, is_coop=False).year - load_invoice_settings(tx).retention_years
+    tx.table(BookTable).erase_names(f"{year}-01-01")
+
+
+def _close_coop_books(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> None:
+    require_treasurer(tx, context)
+    seller_automation.require_recovered(MessageBox(tx, context))
+    period = _parse_finished_period(context, request)
+    month = get_month(period.last)
+    if period.last != get_month_end(month):
+        raise InvalidInputError("The co-op's books close at the end of a month. Enter a month or a year.")
+    books = CoopBooks(tx, context)
+    if books.closed_until and books.closed_until >= period.last:
+        return
+    for gap in () if request.incomplete else checks.iter_coop_gaps(tx, context, books, period):
+        raise InvalidInputError("{reason} Settle that first, or close as incomplete (`--incomplete`).", reason=gap)
+    publish_journal_records(tx, context, *books.list_closing_records(month))
+
+
+def _get_customer(tx: Transaction, context: NodeContext, entry: LedgerEntry) -> str:
     """Return the name on an entry's order. Unlike one on an invoice, it stays out of the books and can be erased."""
     if not entry.order or (row := tx.table(OrderTable).get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
         return ""
     return row.customer or ("" if row.for_guest else CatalogReader(tx, context).get_member_name(row.member_id))
 
 
-def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:
-    """Return the first and last day of a year, quarter, month or range of days; for "", of last month."""
-    text = text or f"{to_date(context.env.now_ms(), context.config.zone).replace(day=1) - timedelta(days=1):%Y-%m}"
-    with suppress(ValueError):
-        if match := re.fullmatch(r"(?P<year>\d{4})(?:-(?P<month>\d\d)|-Q(?P<quarter>[1-4]))?", text):
-            year = int(match["year"])
-            if match["month"]:
-                first_month = last_month = int(match["month"])
-            elif match["quarter"]:
-                last_month = 3 * int(match["quarter"])
-                first_month = last_month - 2
-            else:
-                first_month = 1
-                last_month = 12
-            return date(year, first_month, 1), date(year, last_month, monthrange(year, last_month)[1])
-        first, last = map(date.fromisoformat, text.split(".."))
-        if first <= last:
-            return first, last
-    raise InvalidInputError("Enter a period such as 2027-01, 2027-Q1, 2027 or 2027-01-01..2027-01-15.")
+def _get_today(context: NodeContext, *, is_coop: bool) -> date:
+    return to_date(context.env.now_ms(), UTC if is_coop else context.config.zone)
 
 
-def _list_restore_faults(tx: Transaction, context: NodeContext) -> list[Message]:
-    if not tx.meta.get_int(RESTORED_AT_KEY):
-        return []
-    return [fault for faults in backup_hooks.list_restore_faults.run_with_disabled(tx, context) for fault in faults]
+def _parse_period(context: NodeContext, text: str, *, is_coop: bool = False) -> DateRange:
+    return parse_date_range(text, _get_today(context, is_coop=is_coop))
 
 
-def _list_warnings(tx: Transaction, context: NodeContext, books: service.Books) -> list[Message]:
-    warnings = []
-    if count := len(books.undocumented):
-        warnings.append(
-            Message("Orders that are not fully in the books: {count}. Issue their missing documents.", count=count)
-        )
-    if (restored_ms := tx.meta.get_int(RESTORED_AT_KEY)) > tx.meta.get_int(_CLOSED_AT_KEY):
-        warnings.append(Message("A backup was restored. Later sales may be lost: compare with your last export."))
-        if books.differs_from_closing:
-            warnings.append(Message("Not all entries of a closed period are back. Its original export stays valid."))
-    return warnings + (_list_restore_faults(tx, context) if restored_ms else [])
+def _parse_finished_period(context: NodeContext, request: schemas.CloseBooks) -> DateRange:
+    period = _parse_period(context, request.period, is_coop=request.coop)
+    if period.last >= _get_today(context, is_coop=request.coop):
+        raise InvalidInputError("A period can be closed only after its last day.")
+    return period
 
 
-def _write_zip(
-    tx: Transaction, context: NodeContext, entries: list[schemas.BookEntry], warnings: list[Message]
-) -> bytes:
+def _write_zip(tx: Transaction, context: NodeContext, export: exports.LedgerExport, warnings: list[Message]) -> bytes:
     """Return the files as they were issued, and the entries. Adds a warning for each document that is gone."""
+    records = list_documents(tx, context) if context.coop else []
+    bill_ids = {row.number: row.thread_id for row in records if row.key.creditor in (b"", context.member_id)}
     with ZipFile(output := io.BytesIO(), "w") as archive:
-        for entry in {entry.number: entry for entry in entries if entry.number}.values():
-            kind = "credit-note" if entry.type == "credit_note" else "invoice"
-            for name in ("pdf", "ubl"):
-                if entry.id.startswith(bills.ID_PREFIX):
-                    if bill := load_attachment(tx, bytes.fromhex(entry.id.split()[1]), DocumentFormat(name)):
-                        archive.writestr(ZipInfo(bill[0]), bill[1], ZIP_DEFLATED)
-                    continue
+        for entry in {entry.number: entry for entry in export.entries if entry.number}.values():
+            for file_format in (DocumentFormat.PDF, DocumentFormat.UBL):
                 try:
-                    file = load_document_file(tx, context, bytes.fromhex(entry.order_id), kind, entry.number, name)
-                    archive.writestr(ZipInfo(file.filename), file.content, ZIP_DEFLATED)
+                    name, content = _load_file(tx, context, entry, bill_ids.get(entry.number, b""), file_format)
+                    archive.writestr(ZipInfo(name), content, ZIP_DEFLATED)
                 except NotFoundError as error:
-                    warnings += [error.message] if name == "pdf" else []  # a receipt has no XML
-        archive.writestr(ZipInfo("sales.csv"), exports.write_list(entries), ZIP_DEFLATED)
+                    warnings += [error.message] if file_format is DocumentFormat.PDF else []  # a receipt has no XML
+        archive.writestr(ZipInfo("sales.csv"), exports.write_list(export).encode("utf-8-sig"), ZIP_DEFLATED)
         if warnings:
             archive.writestr(ZipInfo("warnings.txt"), "\n".join(map(str, warnings)))
     return output.getvalue()
+
+
+def _load_file(
+    tx: Transaction, context: NodeContext, entry: LedgerEntry, bill_id: bytes, file_format: DocumentFormat
+) -> tuple[str, bytes]:
+    if entry.order:
+        kind = "credit-note" if entry.type == "credit_note" else "invoice"
+        file = load_document_file(tx, context, bytes.fromhex(entry.order_id), kind, entry.number, file_format)
+        return file.filename, file.content
+    if attachment := load_attachment(tx, bill_id, file_format):
+        return attachment
+    raise NotFoundError("Document {number} is not stored here. It was erased, or never sent.", number=entry.number)
 
 
 OPERATIONS = (
     query(schemas.GetBookReport, get_report),
     query(schemas.ExportBooks, export_books),
     mutation(schemas.IssueMissingDocuments, issue_missing),
-    mutation(schemas.CloseBooks, close_books),
+    mutation(schemas.CloseBooks, close_books, on_node=_close_on_node),
+    query(schemas.ListAccounts, list_accounts),
+    mutation(schemas.MapAccount, map_account),
 )

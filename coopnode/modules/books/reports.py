@@ -1,25 +1,62 @@
-"""Sum up entries for the month-end report. Pure functions."""
+"""The tables of the month-end report. Their amounts are sums of postings. Pure."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from datetime import date
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message, get_country_name
-from coopnode.modules.books.rpc_schemas import BookEntry, ReportRow, ReportTable
+from coopnode.modules.books.rpc_schemas import ReportRow, ReportTable
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
+from coopnode.shop.ledger import accounts
+from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.postings import post, sum_postings
+from coopnode.shop.payments.views import get_kind_label
 
-_COLUMNS = {
+_DEBIT = 1
+_CREDIT = -1
+
+
+class _Column(NamedTuple):
+    """A column of amounts: the postings to some accounts, positive on the given side."""
+
+    title: Message
+    side: int
+    accounts: tuple[Account, ...]
+
+
+_NET = _Column(
+    Message("Net"), _CREDIT, (Account.SALES, Account.FEE_INCOME, Account.CONTRIBUTION_INCOME, Account.ADVANCES)
+)
+_TAX = _Column(Message("Tax"), _CREDIT, (Account.OUTPUT_TAX,))
+_ROUNDING = _Column(Message("Rounding"), _CREDIT, (Account.ROUNDING,))
+_GROSS = _Column(Message("Total"), _CREDIT, (*_NET.accounts, Account.OUTPUT_TAX, Account.ROUNDING))
+_COST = _Column(Message("Net"), _DEBIT, EXPENSE_ACCOUNTS)
+_INPUT_TAX = _Column(Message("Input tax"), _DEBIT, (Account.INPUT_TAX,))
+_OPEN = _Column(Message("Outstanding"), _DEBIT, (Account.RECEIVABLE,))
+_RESULT = (
+    _Column(Message("Income"), _CREDIT, INCOME_ACCOUNTS),
+    _Column(Message("Expenses"), _DEBIT, EXPENSE_ACCOUNTS),
+    _Column(Message("Result"), _CREDIT, INCOME_ACCOUNTS + EXPENSE_ACCOUNTS),
+)
+_BAD_DEBTS = (
+    _Column(Message("Written off"), _DEBIT, (Account.BAD_DEBTS,)),
+    _Column(Message("Bad debts recovered"), _CREDIT, (Account.RECOVERED,)),
+    _Column(Message("Tax to claim back"), _DEBIT, (Account.BAD_DEBT_TAX,)),
+)
+_LABELS = {
     "currency": Message("Currency"),
     "country": Message("Country"),
     "place": Message("Jurisdiction"),
     "tax_category": Message("Tax category"),
     "tax_percent": Message("Tax rate (%)"),
-    "party": Message("Customer"),
+    "party": Message("Name"),
     "party_vat_id": Message("VAT ID"),
     "payment_method": Message("Payment method"),
     "order": Message("Order"),
@@ -27,50 +64,100 @@ _COLUMNS = {
     "number": Message("Document"),
     "document_day": Message("Date"),
     "due": Message("Due date"),
-    "net": Message("Net"),
-    "tax": Message("Tax"),
-    "rounding": Message("Rounding"),
-    "gross": Message("Total"),
-    "paid": Message("Amount"),
-    "open": Message("Outstanding"),
 }
+"""The titles of the entries' fields by which tables are grouped."""
+_BY_TAX = "place tax_category tax_percent"
 
 
 def build_tables(
-    entries: Sequence[BookEntry], first_day: date, get_customer: Callable[[BookEntry], str], *, is_in_eu: bool
+    entries: Sequence[LedgerEntry], first_day: date, get_customer: Callable[[LedgerEntry], str], *, is_in_eu: bool
 ) -> dict[str, ReportTable]:
     """Return a period's report, given all entries up to its end. *get_customer* names those that no invoice does."""
-    sales = [entry for entry in entries if entry.day >= first_day and entry.number]
-    payments = [entry for entry in entries if entry.day >= first_day and not entry.number]
-    in_eu = [entry for entry in sales if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
-    oss, ec = ([entry for entry in in_eu if entry.tax_category in codes] for codes in (("S",), ("K", "AE")))
-    balances: dict[tuple[str, str], BookEntry] = {}
-    for entry in (entry for entry in entries if entry.order_id and not entry.is_centrally_billed):
-        before = balances.get(key := (entry.order_id, entry.currency))
-        latest = entry if before is None or entry.type in ("invoice", "receipt") else before
-        open_minor = entry.open_minor + (before.open_minor if before else 0)
-        balances[key] = replace(latest, paid_minor=latest.gross_minor - open_minor)
-    unsettled = [
-        replace(entry, party=entry.party or get_customer(entry)) for entry in balances.values() if entry.open_minor
-    ]
-    owed, advances = ([entry for entry in unsettled if sign * entry.open_minor > 0] for sign in (1, -1))
+    booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
+    sales = [entry for entry in booked if entry.number and not entry.is_purchase]
+    prepaid = [entry for entry in booked if entry.account in _NET.accounts and entry.tax_minor and not entry.number]
+    taxed = sales + prepaid
+    in_eu = [entry for entry in taxed if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
+    oss = [entry for entry in in_eu if entry.tax_category == "S"]
+    ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]
+    purchases = [entry for entry in booked if entry.is_purchase and (entry.tax_category or entry.tax_minor)]
+    bad_debts = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
+    advances = (entry for entry in prepaid if entry.account is Account.ADVANCES)
+    has_jurisdictions = not is_in_eu or any(entry.named_taxes for entry in taxed)
     return {
-        "sales": _sum(Message("Sales"), sales, "currency", "net tax rounding gross"),
-        "jurisdictions": _sum_by_jurisdiction(
-            sales if not is_in_eu or any(entry.named_taxes for entry in sales) else ()
-        ),
-        "tax": _sum(Message("Tax by rate and country"), sales, "place tax_category tax_percent", "net tax"),
-        "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", "net tax"),
-        "ec_sales": _sum(Message("EC sales list"), ec, "party_vat_id tax_category", "net"),
-        "payments": _sum(Message("Payments"), payments, "payment_method", "paid"),
-        "balance": _sum(Message("Receivables less advance payments"), owed + advances, "currency", "open"),
-        "receivables": _sum(Message("Open receivables"), owed, "order invoice party due", "open"),
-        "advances": _sum(Message("Advance payments and refunds due"), advances, "order party", "open"),
-        "documents": _sum(Message("Documents"), sales, "number document_day party", "net tax gross"),
+        "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
+        "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else ()),
+        "tax": _sum(Message("Tax by rate and country"), taxed, _BY_TAX, _NET, _TAX),
+        "taxed_advances": _sum(Message("Of that, advance payments less those supplied"), advances, _BY_TAX, _NET, _TAX),
+        "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
+        "ec_sales": _sum(Message("EC sales list"), ec_sales, "party_vat_id tax_category", _NET),
+        "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, _COST, _INPUT_TAX),
+        "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
+        "payments": _sum_payments(entry for entry in booked if entry.is_sale and entry.paid_minor),
+        **_build_open_items(entries, get_customer),
+        "result": _sum(Message("Result"), booked, "currency", *_RESULT),
+        "accounts": _build_trial_balance(entries, first_day),
+        "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
 
 
-def _sum_by_jurisdiction(sales: Iterable[BookEntry]) -> ReportTable:
+def get_account_name(code: str) -> str:
+    """Return an account's name in the current language."""
+    return accounts.get_name(code, Message.translate).replace(":", ": ")
+
+
+def _build_open_items(
+    entries: Sequence[LedgerEntry], get_customer: Callable[[LedgerEntry], str]
+) -> dict[str, ReportTable]:
+    claims = defaultdict(list)
+    for entry in entries:
+        if entry.account is not Account.ADVANCES:  # what is paid ahead is listed with its tax
+            claims[entry.order_id, entry.currency, entry.is_purchase].append(entry)
+    owed: list[LedgerEntry] = []
+    advances: list[LedgerEntry] = []
+    payables: list[LedgerEntry] = []
+    for claim in claims.values():
+        if debt_minor := sum_postings(claim, Account.RECEIVABLE, Account.PAYABLE):
+            latest = next((entry for entry in reversed(claim) if entry.type in ("invoice", "receipt")), claim[0])
+            party = latest.party or get_customer(latest)
+            rows = [
+                replace(row, order=latest.order, invoice=latest.invoice, party=party, due=latest.due) for row in claim
+            ]
+            if latest.is_purchase:
+                payables += rows
+            else:
+                (owed if debt_minor > 0 else advances).extend(rows)
+    payable = _Column(_OPEN.title, _CREDIT, (Account.PAYABLE,))
+    return {
+        "balance": _sum(Message("Receivables less advance payments"), owed + advances, "currency", _OPEN),
+        "receivables": _sum(Message("Open receivables"), owed, "order invoice party due", _OPEN),
+        "advances": _sum(Message("Advance payments and refunds due"), advances, "order party", _OPEN),
+        "payables": _sum(Message("Accounts payable"), payables, "party order invoice due", payable),
+    }
+
+
+def _build_trial_balance(entries: Iterable[LedgerEntry], first_day: date) -> ReportTable:
+    sums = defaultdict[tuple[str, str], Counter[str]](Counter)
+    for entry in entries:
+        for posting in post(entry):
+            code = posting.code
+            if entry.day.year < first_day.year and posting.account in _RESULT[-1].accounts:
+                code = Account.RETAINED
+            amounts = sums[entry.currency, code]
+            amounts["closing"] += posting.amount_minor
+            if entry.day < first_day:
+                amounts["opening"] += posting.amount_minor
+            else:
+                amounts["debit" if posting.amount_minor > 0 else "credit"] += abs(posting.amount_minor)
+    rows = []
+    for currency, code in sorted(sums, key=lambda key: (key[0], accounts.get_position(key[1]))):
+        if any(figures := [sums[currency, code][name] for name in ("opening", "debit", "credit", "closing")]):
+            rows.append(_build_row([str(code)], [get_account_name(code)], figures, currency))
+    columns = Message("Opening balance"), Message("Debits"), Message("Credits"), Message("Closing balance")
+    return ReportTable(Message("Trial balance"), [Message("Ledger account"), *columns], rows)
+
+
+def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
     """Return what a sales tax return asks for. A sale counts under each of its taxes."""
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
@@ -78,30 +165,48 @@ def _sum_by_jurisdiction(sales: Iterable[BookEntry]) -> ReportTable:
             # An American would take a bare "CA" for California.
             place = get_country_name(tax.place) if entry.tax_category == "G" else tax.place
             amounts = sums[place, tax.name, entry.currency]
-            amounts["exempt" if tax.percent == "0" else "taxable"] += entry.net_minor
+            amounts["exempt" if tax.percent == "0" else "taxable"] -= sum_postings([entry], *_NET.accounts)
             amounts["tax"] += tax.tax_minor
     rows = [
-        ReportRow(
-            [place, name], [PriceSchema.from_minor(amounts[key], currency) for key in ("taxable", "exempt", "tax")]
-        )
-        for (place, name, currency), amounts in sorted(sums.items())
+        _build_row(labels, labels, (amounts[key] for key in ("taxable", "exempt", "tax")), currency)
+        for (*labels, currency), amounts in sorted(sums.items())
     ]
-    columns = [
-        _COLUMNS["place"],
-        Message("Tax name"),
-        Message("Taxable sales"),
-        Message("Exempt sales"),
-        _COLUMNS["tax"],
-    ]
+    columns = [_LABELS["place"], Message("Tax name"), Message("Taxable sales"), Message("Exempt sales"), _TAX.title]
     return ReportTable(Message("Tax by jurisdiction"), columns, rows)
 
 
-def _sum(title: Message, entries: Iterable[BookEntry], labels: str, amounts: str) -> ReportTable:
-    groups = defaultdict(list)
+def _sum_payments(payments: Iterable[LedgerEntry]) -> ReportTable:
+    sums = Counter[tuple[str, str]]()
+    for entry in payments:
+        sums[entry.payment_method, entry.currency] += post(entry)[0].amount_minor
+    rows = [
+        _build_row([method], [_describe("payment_method", method)], [amount_minor], currency)
+        for (method, currency), amount_minor in sorted(sums.items())
+    ]
+    return ReportTable(Message("Payments"), [_LABELS["payment_method"], Message("Amount")], rows)
+
+
+def _sum(title: Message, entries: Iterable[LedgerEntry], group_by: str, *columns: _Column) -> ReportTable:
+    fields = group_by.split()
+    groups = defaultdict[tuple[str, ...], Counter[Account]](Counter)
     for entry in entries:
-        groups[*(str(getattr(entry, name)) for name in labels.split()), entry.currency].append(entry)
+        balances = groups[*(str(getattr(entry, name)) for name in fields), entry.currency]
+        for posting in post(entry):
+            balances[posting.account] += posting.amount_minor
     rows = []
-    for (*texts, currency), group in sorted(groups.items()):
-        sums = (sum(getattr(entry, f"{name}_minor") for entry in group) for name in amounts.split())
-        rows.append(ReportRow(texts, [PriceSchema.from_minor(minor, currency) for minor in sums]))
-    return ReportTable(title, [_COLUMNS[name] for name in f"{labels} {amounts}".split()], rows)
+    for (*labels, currency), balances in sorted(groups.items()):
+        amounts = (column.side * sum(balances[account] for account in column.accounts) for column in columns)
+        rows.append(_build_row(labels, list(map(_describe, fields, labels)), amounts, currency))
+    return ReportTable(title, [*(_LABELS[name] for name in fields), *(column.title for column in columns)], rows)
+
+
+def _build_row(labels: list[str], texts: list[str], amounts_minor: Iterable[int], currency: str) -> ReportRow:
+    return ReportRow(labels, [PriceSchema.from_minor(minor, currency) for minor in amounts_minor], texts)
+
+
+def _describe(field: str, value: str) -> str:
+    if field == "tax_category" and value:
+        return accounts.TAX_CATEGORY_NAMES[value].translate()
+    if field == "payment_method":
+        return name.translate() if (name := accounts.METHOD_NAMES.get(value)) else get_kind_label(value)
+    return get_country_name(value) if field in ("place", "country") and value.isalpha() else value

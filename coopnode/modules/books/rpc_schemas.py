@@ -2,79 +2,23 @@
 
 from __future__ import annotations
 
-from datetime import date
 from typing import Annotated
 
 from msgspec import Struct, field
 
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Argument
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
 
-EXPORT_FORMATS = ("journal", "datev", "zip", "sales", "purchases")
+EXPORT_FORMATS = ("journal", "datev", "zip", "sales", "purchases", "hledger", "quickbooks", "xero")
+_CoopFlag = Annotated[bool, Option("The co-op's books instead of your shop's.")]
 
 
-class BookedTax(Struct, frozen=True):
-    """One jurisdiction's part of an entry's tax. The rate is "0" if the entry is exempt from it."""
-
-    place: str
-    name: str
-    percent: str
-    tax_minor: int
-
-
-class BookEntry(Struct, frozen=True, omit_defaults=True):
-    """One order's part of a document under one tax, or a payment. Credit notes and refunds are negative."""
-
-    id: str
-    type: str
-    day: date
-    """When it is booked: on its `document_day`, unless that was closed or the document was issued late."""
-    document_day: date
-    currency: str
-    sent_ms: int = 0
-    order_id: str = ""
-    order: str = ""
-    number: str = ""
-    invoice: str = ""
-    due: str = ""
-    party: str = ""
-    party_vat_id: str = ""
-    country: str = ""
-    """Where the tax is due, or where tax-free supplies went."""
-    is_foreign: bool = False
-    is_centrally_billed: bool = False
-    tax_category: str = ""
-    tax_percent: str = ""
-    net_minor: int = 0
-    tax_minor: int = 0
-    rounding_minor: int = 0
-    paid_minor: int = 0
-    payment_method: str = ""
-    payment_id: str = ""
-    named_taxes: tuple[BookedTax, ...] = ()
-
-    @property
-    def taxes(self) -> tuple[BookedTax, ...]:
-        """The named taxes, or else the country's one."""
-        return self.named_taxes or (BookedTax(self.country, "", self.tax_percent, self.tax_minor),)
-
-    @property
-    def place(self) -> str:
-        """The state whose tax applies, or else the country."""
-        return max((tax.place for tax in self.taxes), key=len)
-
-    @property
-    def gross_minor(self) -> int:
-        """Its share of the document's total."""
-        return self.net_minor + self.tax_minor + self.rounding_minor
-
-    @property
-    def open_minor(self) -> int:
-        """What it adds to the customer's debt."""
-        return self.gross_minor - self.paid_minor
+def _get_read_permission(is_coop: bool) -> Permission:
+    """Return what a ledger shows besides invoices."""
+    return Permission.TREASURY_READ if is_coop else Permission.PURCHASING_READ
 
 
 class ReportRow(Struct):
@@ -82,6 +26,8 @@ class ReportRow(Struct):
 
     labels: list[str]
     amounts: list[PriceSchema]
+    texts: list[str]
+    """The labels for people, with names in place of codes."""
 
 
 class ReportTable(Struct):
@@ -102,6 +48,8 @@ class BookReport(Struct):
     """Numbers of the orders that needed a document by the last day and have none."""
     warnings: list[Message]
     tables: dict[str, ReportTable]
+    can_close: bool
+    """False for the co-op's books, unless this member is the treasurer."""
 
 
 class BookFile(Struct):
@@ -113,10 +61,15 @@ class BookFile(Struct):
 
 
 class GetBookReport(RpcRequest[BookReport], tag="books.show"):
-    """Show the sales, tax, payments, receivables and documents of a period, by default last month."""
+    """Show the sales, tax, payments and balances of a period, by default last month."""
 
     permission = Permission.INVOICES_READ
     period: Annotated[str, Argument()] = ""
+    coop: _CoopFlag = False
+
+    def list_permissions(self) -> list[Permission]:
+        """A ledger needs a further permission."""
+        return [self.permission, _get_read_permission(self.coop)]
 
 
 class ExportBooks(RpcRequest[BookFile], tag="books.export"):
@@ -128,15 +81,18 @@ class ExportBooks(RpcRequest[BookFile], tag="books.export"):
     currency: str = ""
     """Empty for all."""
     consultant: int = 0
-    """This and the other fields are for DATEV."""
+    """This, `client` and `chart` are for DATEV."""
     client: int = 0
     chart: str = "03"
     accounts: list[str] = field(default_factory=list)
-    """Each is a journal account's name, "=" and its number."""
+    """Numbers for this export alone. Each is an account's code, "=" and its number."""
+    coop: _CoopFlag = False
 
     def list_permissions(self) -> list[Permission]:
-        """Purchases need a further permission."""
-        return [self.permission, Permission.PURCHASING_READ] if self.format == "purchases" else [self.permission]
+        """A ledger needs a further permission."""
+        if self.format in ("sales", "zip") and not self.coop:
+            return [self.permission]
+        return [self.permission, _get_read_permission(self.coop)]
 
 
 class IssuedDocuments(Struct):
@@ -158,3 +114,44 @@ class CloseBooks(RpcRequest[BookReport], tag="books.close"):
 
     permission = Permission.INVOICES_WRITE
     period: str
+    coop: _CoopFlag = False
+    incomplete: Annotated[bool, Option("Close the co-op's books although something is missing.")] = False
+
+    def list_permissions(self) -> list[Permission]:
+        """The result is the report, and the co-op's closing is part of the treasury."""
+        return [self.permission, Permission.TREASURY_WRITE if self.coop else Permission.PURCHASING_READ]
+
+
+class AccountView(Struct):
+    """An account, with the name and number that are mapped to it, or ""."""
+
+    code: str
+    title: str
+    name: str
+    number: str
+
+
+class AccountList(Struct):
+    """Accounts in the order of a trial balance."""
+
+    accounts: list[AccountView]
+
+
+class ListAccounts(RpcRequest[AccountList], tag="books.accounts"):
+    """List the accounts in use, with your bookkeeper's names and numbers."""
+
+    permission = Permission.INVOICES_READ
+    coop: _CoopFlag = False
+
+
+class MapAccount(RpcRequest[AccountView], tag="books.map"):
+    """Set your bookkeeper's name or number for an account, in all exports.
+
+    ACCOUNT is a code from `coopnode books accounts`. Its subaccounts follow it, unless they have their own.
+    """
+
+    permission = Permission.INVOICES_WRITE
+    account: str
+    name: Annotated[str | None, Option("For QuickBooks and hledger; '' to remove it.")] = None
+    number: Annotated[str | None, Option("For DATEV and Xero; '' to remove it.")] = None
+    coop: _CoopFlag = False

@@ -2,36 +2,58 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from msgspec import json
 from msgspec.structs import replace
 
-from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import build_upsert
+from coopnode.shop.ledger.entries import LedgerEntry
+
+_TABLES = _SALES, _OTHERS = "book_entries", "book_other_entries"
+_DECODER = json.Decoder(LedgerEntry)
+EncodedEntries = dict[str, list[tuple[str, str, str, bytes]]]
+"""Rows by table."""
+
+
+def encode_entries(entries: Iterable[LedgerEntry], stored: Iterable[LedgerEntry]) -> EncodedEntries:
+    """Return the rows for new entries, given those that are stored."""
+    counts = Counter(entry.id for entry in stored)
+    rows: EncodedEntries = {table: [] for table in _TABLES}
+    for entry in entries:
+        key = f"{entry.id} #{counts[entry.id]:04}" if counts[entry.id] else entry.id
+        counts[entry.id] += 1
+        row = key, str(entry.day), entry.party, json.encode(replace(entry, party=""))
+        rows[_SALES if entry.is_sale else _OTHERS].append(row)
+    return rows
 
 
 class BookTable(FeatureTable):
-    """Access to the `book_entries` and `book_orders` tables."""
+    """Access to the `book_entries`, `book_other_entries` and `book_orders` tables."""
 
-    def add(self, entries: Iterable[BookEntry], event_counts: Mapping[bytes, int]) -> None:
-        """Store the entries that are new, and the event counts of the sales that have no others."""
-        rows = [(entry.id, str(entry.day), entry.party, json.encode(replace(entry, party=""))) for entry in entries]
-        self._execute_many("INSERT OR IGNORE INTO book_entries (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
+    def add(self, entries: EncodedEntries, event_counts: Mapping[bytes, int]) -> None:
+        """Store entries, and the event counts of the orders that have no others."""
+        for table, rows in entries.items():
+            self._execute_many(f"INSERT INTO {table} (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
         self._execute_many(
             build_upsert("book_orders", key=("thread",), columns=("event_count",)), list(event_counts.items())
         )
 
-    def list_entries(self) -> list[BookEntry]:
+    def list_entries(self) -> list[LedgerEntry]:
         """Return all entries."""
-        rows = self._execute("SELECT party, entry FROM book_entries ORDER BY id")
-        return [replace(json.decode(entry, type=BookEntry), party=party) for party, entry in rows]
+        return [
+            replace(_DECODER.decode(entry), party=party)
+            for table in _TABLES
+            for party, entry in self._execute(f"SELECT party, entry FROM {table} ORDER BY id")
+        ]
 
     def get_event_counts(self) -> dict[bytes, int]:
         """Return the event counts by order ID."""
         return {row[0]: row[1] for row in self._execute("SELECT thread, event_count FROM book_orders")}
 
     def erase_names(self, before_day: str) -> None:
-        """Erase the customers' names from the entries before an ISO 8601 date."""
-        self._execute("UPDATE book_entries SET party = '' WHERE booked_on < ? AND party <> ''", (before_day,))
+        """Erase the parties' names from the entries before an ISO 8601 date."""
+        for table in _TABLES:
+            self._execute(f"UPDATE {table} SET party = '' WHERE booked_on < ? AND party <> ''", (before_day,))

@@ -43,6 +43,7 @@ MODULE = Module(
     hooks={
         "hooks": ["advance_order", "check_order_event", "list_obligations", "order_changed", "take_over_sale"],
         "jobs": ["run_maintenance"],
+        "supplier_bills": ["list_ledger_entries"],
     },
     providers={"attachment": {"purchase_order": "documents:list_attachments"}},
     collections=["group-buy"],

@@ -118,11 +118,14 @@ def import_price_list(state: CliContext, /, file: Path, day: str, *, yes: bool, 
 @click.argument("items", nargs=-1, metavar="[SKU=PIECES]...")
 @click.option("--price", "prices", multiple=True, metavar="SKU=PRICE", help="A price that differs from the price list.")
 @click.option("--freight", default="", help="Freight and fees, including tax.")
+@click.option("--date", default="", help="Day of the delivery, for your books. Default: today.")
+@click.option("--invoice", default="", help="Number of the supplier's bill.")
+@click.option("--paid", default="", metavar="DATE", help="Day on which you paid the bill.")
 def receive_delivery(
-    state: CliContext, key: str, items: tuple[str, ...], prices: tuple[str, ...], freight: str
+    state: CliContext, /, key: str, items: tuple[str, ...], prices: tuple[str, ...], **bill: str
 ) -> None:
     """Record or correct an outside supplier's delivery, and divide it. Name only what differs from the order."""
-    view = state.execute(schemas.ReceiveDelivery(key, _parse_pieces(items), _parse_pairs(prices), freight))
+    view = state.execute(schemas.ReceiveDelivery(key, _parse_pieces(items), _parse_pairs(prices), **bill))
     output.exit_if_json(view)
     _print_group_buy(view)
 

@@ -14,7 +14,16 @@ from coopnode.common.i18n import _, use_locale
 from coopnode.common.inputs import parse_percentage
 from coopnode.common.money import parse_price_input
 from coopnode.common.text import slugify
-from coopnode.modules.group_buys import documents, labels, participation, price_lists, queries, service, suppliers
+from coopnode.modules.group_buys import (
+    documents,
+    labels,
+    participation,
+    price_lists,
+    queries,
+    service,
+    supplier_bills,
+    suppliers,
+)
 from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.modules.group_buys.queries import GroupBuyEntry
 from coopnode.node.catalog.member_names import resolve_current_member
@@ -223,6 +232,8 @@ def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.Rec
     seller_automation.require_recovered(mailbox)
     group_buy = suppliers.apply_delivery(entry.group_buy, request)
     service.check_handed_out(mailbox, entry, group_buy)
+    supplier_bills.keep_unrecorded_bills(tx, context)
+    supplier_bills.record_bill(tx, context, entry.key, group_buy, request)
     queries.publish_group_buy(tx, context, entry.key, group_buy)
     service.advance_group_buy(mailbox, entry.key, group_buy, is_received=True)
     return get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))

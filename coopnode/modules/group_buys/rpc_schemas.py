@@ -259,6 +259,12 @@ class ReceiveDelivery(RpcRequest[GroupBuyView], tag="group_buy.receive"):
     """By SKU, on the same basis as in the price list."""
     freight: str = ""
     """Including tax."""
+    date: str = ""
+    """Of the delivery; at first, today. This and the remaining fields are for the organizer's books."""
+    invoice: str = ""
+    """The number of the supplier's bill."""
+    paid: str = ""
+    """The day on which the bill, or what was left of it, was paid."""
 
 
 class GroupBuyFile(Struct):

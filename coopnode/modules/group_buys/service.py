@@ -31,6 +31,7 @@ from coopnode.modules.group_buys import (
     SHORTAGE_MESSAGE,
     price_lists,
     queries,
+    supplier_bills,
 )
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -180,6 +181,7 @@ def advance_group_buys(mailbox: MessageBox) -> None:
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
             rows = _list_sales(mailbox.tx, mailbox.context, key)
             if all(row.updated_at_ms < cutoff_ms for row in rows):  # goods may come months after closing
+                supplier_bills.keep_unrecorded_bills(mailbox.tx, mailbox.context)
                 queries.publish_group_buy(mailbox.tx, mailbox.context, key, None)
         elif group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):  # later, only messages change anything
             with mailbox.isolate(MODULE.name, part=f"group buy {key}"):

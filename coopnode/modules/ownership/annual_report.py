@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
-
 from coopnode.common.i18n import Message
 from coopnode.modules.ownership.rpc_schemas import AnnualFigure, AnnualReport, DecisionView, GetAnnualReport
 from coopnode.node.catalog.schemas import PriceSchema
@@ -13,10 +11,12 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, TAX_ACCOUNTS, Account
+from coopnode.shop.ledger.periods import DateRange
+from coopnode.shop.ledger.postings import sum_postings
+from coopnode.shop.treasury.books import REBATE_SHARE, CoopBooks
 from coopnode.shop.treasury.operations import parse_period
-from coopnode.shop.treasury.rpc_schemas import CurrencyReportView
 from coopnode.shop.treasury.totals import AccountingPeriod
-from coopnode.shop.treasury.views import TreasuryReport
 
 
 def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualReport) -> AnnualReport:
@@ -44,6 +44,10 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
         for proposal in load_final_proposals(tx, outcome)
     ]
     eligible_count = sum(row.eligible_count for row in decisions)
+    books = CoopBooks(tx, context)
+    days = DateRange.from_months(period.first, period.last)
+    currencies = {entry.currency for entry in books.entries if entry.day <= days.last}
+    currencies |= {row.currency for row in books.uninvoiced if period.contains(row.month)}
     return AnnualReport(
         year=year,
         has_ended=period.last < to_month(now_ms),
@@ -52,26 +56,29 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
         member_count=sum(change for month, change in changes if month <= period.last),
         turnout_percent=100 * sum(row.voter_count for row in decisions) // eligible_count if eligible_count else None,
         decisions=decisions,
-        finances={row.currency: _list_figures(row) for row in TreasuryReport(tx, context, period).to_view().currencies},
+        finances={currency: _list_figures(books, days, currency) for currency in sorted(currencies)},
+        is_closed=books.closed_until is not None and books.closed_until >= days.last,
     )
 
 
-def _list_figures(report: CurrencyReportView) -> list[AnnualFigure]:
-    totals = Counter({kind: amount.minor for kind, amount in report.totals_by_kind.items()})
-    rebates_minor = sum(row.amount.minor for row in report.entries if row.kind == "rebate" and row.reversal is None)
-    reserves_minor = report.balance.minor - report.share_capital.minor - report.pass_through.minor
+def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[AnnualFigure]:
+    until_end = [entry for entry in books.entries if entry.currency == currency and entry.day <= year.last]
+    booked = year.select(until_end)
+    shares = (entry for entry in booked if entry.type == REBATE_SHARE)
     figures = (
-        ("trade", Message("Sales"), sum(row.sold.minor for row in report.members)),
-        ("divided_rebates", Message("Rebates divided among members"), rebates_minor - totals["rebate"]),
-        ("fees", Message("Fees received"), totals["fee"] - totals["fee_refund"]),
-        ("contributions", Message("Contributions"), totals["contribution"]),
-        ("rebates", Message("Rebates kept by the co-op"), totals["rebate"]),
-        ("expenses", Message("Expenses"), -totals["expense"]),
-        ("refunds", Message("Patronage refunds paid"), -totals["patronage_refund"]),
-        ("result", Message("Result of the year"), report.income.minor - report.expenses.minor),
-        ("capital", Message("Share capital"), report.share_capital.minor),
-        ("held", Message("Held for members"), report.pass_through.minor),
-        ("reserves", Message("Reserves"), reserves_minor),
-        ("balance", Message("Closing balance"), report.balance.minor),
+        ("trade", Message("Sales"), books.sum_sales(year, currency)),
+        ("divided_rebates", Message("Rebates divided among members"), sum_postings(shares, Account.REBATES)),
+        ("fees", Message("Fees"), -sum_postings(booked, Account.FEE_INCOME, Account.ROUNDING)),
+        ("contributions", Message("Contributions"), -sum_postings(booked, Account.CONTRIBUTION_INCOME)),
+        ("rebates", Message("Rebates kept by the co-op"), -sum_postings(booked, Account.REBATES)),
+        ("expenses", Message("Expenses"), -sum_postings(booked, Account.GENERAL_EXPENSE)),
+        ("refunds", Message("Patronage refunds paid"), -sum_postings(booked, Account.PATRONAGE_EXPENSE)),
+        ("result", Message("Result of the year"), -sum_postings(booked, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)),
+        ("capital", Message("Share capital"), -sum_postings(until_end, Account.CAPITAL)),
+        ("held", Message("Held for members"), -sum_postings(until_end, Account.MEMBERS)),
+        ("tax", Message("Tax payable"), -sum_postings(until_end, *TAX_ACCOUNTS)),
+        ("reserves", Message("Reserves"), -sum_postings(until_end, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)),
+        ("unpaid_fees", Message("Less fees not yet received"), -sum_postings(until_end, Account.RECEIVABLE)),
+        ("balance", Message("Closing balance"), sum_postings(until_end, Account.TREASURY)),
     )
-    return [AnnualFigure(name, label, PriceSchema.from_minor(minor, report.currency)) for name, label, minor in figures]
+    return [AnnualFigure(name, label, PriceSchema.from_minor(minor, currency)) for name, label, minor in figures]

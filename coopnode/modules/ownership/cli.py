@@ -75,7 +75,7 @@ def _print_register(register: schemas.ShareRegister) -> None:
 
 
 def _print_report(report: schemas.AnnualReport) -> None:
-    output.print_line(f"Annual report {report.year}{'' if report.has_ended else ' (provisional)'}")
+    output.print_line(f"Annual report {report.year}{'' if report.is_closed else ' (provisional)'}")
     output.print_line(f"Members: {report.member_count} ({report.joined_count} joined, {report.left_count} left)")
     if report.turnout_percent is not None:
         output.print_line(f"Turnout: {report.turnout_percent} %")

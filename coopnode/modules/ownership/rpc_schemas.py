@@ -111,6 +111,8 @@ class AnnualReport(Struct):
     decisions: list[DecisionView]
     finances: dict[str, list[AnnualFigure]]
     """By currency."""
+    is_closed: bool
+    """Whether the treasurer has closed the year. Until then, its figures are provisional."""
 
 
 class GetShareRegister(RpcRequest[ShareRegister], tag="ownership.shares"):

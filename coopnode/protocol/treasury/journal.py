@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any
 
@@ -38,6 +38,8 @@ MAX_MONTH = 999_912
 REVERSAL = "reversal"
 BANK_ACCOUNT = "bank_account"
 REBATE_BASIS = "rebate_basis"
+ACCRUAL = "accrual"
+CLOSING = "closing"
 
 ENTRY_ID_BYTES = 8
 
@@ -71,6 +73,8 @@ PASS_THROUGH_KINDS = frozenset({JournalEntryKind.PAYMENT, JournalEntryKind.PAYOU
 FEE_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.FEE_REFUND})
 PER_MEMBER_KINDS = PASS_THROUGH_KINDS | FEE_KINDS | CAPITAL_KINDS | {JournalEntryKind.PATRONAGE_REFUND}
 """Kinds that are recorded for a member."""
+TAXABLE_KINDS = frozenset({JournalEntryKind.CONTRIBUTION, JournalEntryKind.EXPENSE})
+"""Kinds that can state the tax that they include. That of fees is on their invoices."""
 FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of(*JournalEntryKind),
     "at_ms": validation.integer(0, 2**53),
@@ -83,6 +87,7 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "month": validation.integer(200001, 999912),  # the month that a fee, refund or settlement is for
     "poll": validation.binary(32),  # the poll that approved the spending
     "description": validation.text(1, 500),
+    "tax_minor": validation.integer(0, MAX_PRICE_MINOR),
     "url": validation.text(1, 500),  # a sponsor's website
     "until_ms": validation.integer(0, 2**53),  # how long the sponsor is displayed
 }
@@ -110,6 +115,18 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
         "member": OPTIONAL_FIELDS["member"],
         "purchases_minor": FIELDS["amount_minor"],
     },
+    ACCRUAL: {
+        "member": OPTIONAL_FIELDS["member"],
+        "month": validation.integer(0, MAX_MONTH),
+        "currency": FIELDS["currency"],
+        **dict.fromkeys(("fee_minor", "sales_minor"), validation.integer(-(2**62), 2**62)),
+    },
+    CLOSING: {
+        "month": OPTIONAL_FIELDS["month"],
+        "seen": validation.array(
+            validation.tuple_of(("author", OPTIONAL_FIELDS["member"]), ("key", validation.binary(1, 255))), 0, 1_000
+        ),
+    },
     BANK_ACCOUNT: {"name": validation.text(1, 280), "iban": validation.text(15, 34), "bic": validation.text(0, 11)},
 }
 
@@ -129,6 +146,35 @@ class RebateDivision(Struct, frozen=True):
     treasurer_id: bytes
     at_ms: int
     purchases_minor: dict[bytes, int]
+    entry_id: bytes = b""
+    """The ID of its first record."""
+
+
+class FeeAccrual(Struct, frozen=True):
+    """A member's fee for a month, as far as it is not invoiced, and the sales on which the fee is due."""
+
+    member: bytes
+    month: int
+    currency: str
+    fee_minor: int
+    sales_minor: int
+
+    @property
+    def key(self) -> tuple[bytes, int, str]:
+        """The member, month and currency."""
+        return self.member, self.month, self.currency
+
+
+class JournalClosing(Struct, frozen=True):
+    """A treasurer's statement that the books up to the end of a month are final."""
+
+    month: int
+    last_keys: Mapping[bytes, bytes]
+    """The greatest key of each treasurer's records that it includes."""
+
+    def covers(self, treasurer_id: bytes, key: bytes) -> bool:
+        """Return whether a record was known when the books were closed."""
+        return key <= self.last_keys.get(treasurer_id, b"")
 
 
 class JournalEntry(Struct, frozen=True):
@@ -149,14 +195,14 @@ class JournalEntry(Struct, frozen=True):
     division: RebateDivision | None = None
 
     @property
-    def is_pass_through(self) -> bool:
-        """Whether the co-op only holds this money for members."""
-        return self.kind in PASS_THROUGH_KINDS or self.division is not None
+    def tax_minor(self) -> int:
+        """The tax that the amount includes."""
+        return min(int(self.record.get("tax_minor", 0)), self.amount_minor) if self.kind in TAXABLE_KINDS else 0
 
     @property
-    def affects_surplus(self) -> bool:
-        """Whether it is income or an expense of the co-op."""
-        return not self.is_pass_through and self.kind not in CAPITAL_KINDS
+    def is_tax_payment(self) -> bool:
+        """Whether it is nothing but tax, and so goes to or comes from the tax office."""
+        return self.tax_minor == self.amount_minor
 
     def divide_rebate(self) -> dict[bytes, int]:
         """Return each member's part, which add up to the amount, or {} unless this is a divided rebate."""
@@ -190,7 +236,13 @@ class TreasuryJournal(Struct, frozen=True):
     """The latest record of the co-op's account, with `name`, `iban` and `bic`."""
     issuer: Mapping[str, str] = msgspec.field(default_factory=dict)
     """The co-op's legal details."""
-    invoices: tuple[Mapping[str, Any], ...] = ()
+    invoices: Mapping[bytes, Mapping[str, Any]] = msgspec.field(default_factory=dict)
+    """By record ID, like `accruals`."""
+    accruals: Mapping[bytes, FeeAccrual] = msgspec.field(default_factory=dict)
+    closings: tuple[JournalClosing, ...] = ()
+    """Oldest first. Each closes a later month than the one before."""
+    keys: Mapping[bytes, tuple[bytes, bytes]] = msgspec.field(default_factory=dict)
+    """The author and key of every record, by its ID."""
 
     @property
     def valid_entries(self) -> list[JournalEntry]:
@@ -240,7 +292,7 @@ def build_journal(
                 value["reverses"], JournalReversal(entry_id, treasurer_id, at_ms, value["description"])
             )
         elif value["kind"] == REBATE_BASIS:
-            division = divisions.setdefault(value["rebate"], RebateDivision(treasurer_id, at_ms, {}))
+            division = divisions.setdefault(value["rebate"], RebateDivision(treasurer_id, at_ms, {}, entry_id))
             if (division.treasurer_id, division.at_ms) == (treasurer_id, at_ms):  # Only the first division counts.
                 division.purchases_minor.setdefault(value["member"], value["purchases_minor"])
     entries = tuple(
@@ -256,45 +308,48 @@ def build_journal(
     )
     latest = {row[4]["kind"]: row[4] for row in dated}
     issuer = {name: latest[ISSUER][name] for name in ISSUER_FIELDS if ISSUER in latest}
-    invoices = tuple(row[4] for row in dated if row[4]["kind"] == INVOICE)
-    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices)
+    invoices = {row[3]: row[4] for row in dated if row[4]["kind"] == INVOICE}
+    accruals = {row[3]: msgspec.convert(row[4], FeeAccrual) for row in dated if row[4]["kind"] == ACCRUAL}
+    closings = tuple(_iter_closings((row[1], row[2], row[4]) for row in dated if row[4]["kind"] == CLOSING))
+    keys = {row[3]: (row[1], row[2]) for row in dated}
+    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices, accruals, closings, keys)
 
 
-class JournalSummary(Struct):
-    """Journal totals for a period in one currency."""
-
-    balance_minor: int = 0
-    """The closing balance, including earlier periods."""
-    pass_through_minor: int = 0
-    """The part of the balance that is owed to members; negative if the co-op has advanced money."""
-    totals_by_kind: Counter[JournalEntryKind] = msgspec.field(default_factory=Counter)
-    """The period's income and expenses, all positive."""
-    capital: Counter[bytes] = msgspec.field(default_factory=Counter)
-    """What each member has paid for their share and not got back, at the end of the period."""
-    fees_paid: Counter[bytes] = msgspec.field(default_factory=Counter)
-    """Fees received for the period less those paid back, by member, regardless of payment date."""
-    spent_by_poll: Counter[bytes] = msgspec.field(default_factory=Counter)
-    """Cumulative spending per poll at the end of the period."""
+def _iter_closings(rows: Iterable[tuple[bytes, bytes, Mapping[str, Any]]]) -> Iterator[JournalClosing]:
+    """Yield the closings of months that had ended and were still open, given (author, key, record)."""
+    closed_month = 0
+    for treasurer_id, key, value in rows:
+        if closed_month < value["month"] < to_month(value["at_ms"]):
+            closed_month = value["month"]
+            yield JournalClosing(closed_month, dict(value["seen"]) | {treasurer_id: key})
 
 
-def summarize_journal(
-    entries: Iterable[JournalEntry], currency: str, first: int = 0, last: int = MAX_MONTH
-) -> JournalSummary:
-    """Total the treasury journal in one currency for the months *first* to *last*. Pass all its valid entries."""
-    summary = JournalSummary()
+def sum_paid_fees(entries: Iterable[JournalEntry], currency: str, first: int, last: int) -> Counter[bytes]:
+    """Return by member the fees received for the months *first* to *last*, whenever paid, less those paid back."""
+    paid = Counter[bytes]()
     for entry in entries:
-        if entry.currency != currency:
-            continue
-        if entry.kind in FEE_KINDS and entry.member_id and first <= entry.accounting_month <= last:
-            summary.fees_paid[entry.member_id] += entry.signed_minor
-        if entry.payment_month > last:
-            continue
-        summary.balance_minor += entry.signed_minor
-        summary.pass_through_minor += entry.signed_minor if entry.is_pass_through else 0
-        if entry.kind in CAPITAL_KINDS:
-            summary.capital[entry.member_id or b""] += entry.signed_minor
-        if entry.kind is JournalEntryKind.EXPENSE:
-            summary.spent_by_poll[entry.poll_id or b""] += entry.amount_minor
-        if entry.payment_month >= first and entry.affects_surplus:
-            summary.totals_by_kind[entry.kind] += entry.amount_minor
-    return summary
+        is_fee = entry.kind in FEE_KINDS and entry.currency == currency
+        if is_fee and entry.member_id and first <= entry.accounting_month <= last:
+            paid[entry.member_id] += entry.signed_minor
+    return paid
+
+
+def sum_spending(entries: Iterable[JournalEntry], currency: str, last: int = MAX_MONTH) -> Counter[bytes]:
+    """Return the expenses up to a month, by the poll that approved them."""
+    spent = Counter[bytes]()
+    for entry in entries:
+        if entry.kind is JournalEntryKind.EXPENSE and entry.currency == currency and entry.payment_month <= last:
+            spent[entry.poll_id or b""] += entry.amount_minor
+    return spent
+
+
+def sum_other_result(journal: TreasuryJournal, currency: str, year: int) -> int:
+    """Return what a year's surplus has besides the fees: income less expenses and the tax on the fees (section 4)."""
+    result_minor = 0
+    for entry in journal.valid_entries:
+        is_own = entry.kind in (*TAXABLE_KINDS, JournalEntryKind.REBATE) and entry.division is None
+        if is_own and (entry.currency, entry.payment_month // 100) == (currency, year):
+            net_minor = entry.amount_minor - entry.tax_minor
+            result_minor += net_minor if entry.kind in INCOME_KINDS else -net_minor
+    invoices = (row for row in journal.invoices.values() if (row["currency"], row["month"] // 100) == (currency, year))
+    return result_minor - sum(int(invoice["tax_minor"]) for invoice in invoices)

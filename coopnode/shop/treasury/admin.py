@@ -22,7 +22,7 @@ from coopnode.shop.site.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.treasury import rpc_schemas
-from coopnode.shop.treasury.journal_export import FILE_EXTENSIONS
+from coopnode.shop.treasury.rpc_schemas import FILE_EXTENSIONS
 
 PATH = "/admin/treasury"
 _JOURNAL_ENTRY_RECORDED = flash("journal_entry_recorded", "Entry recorded. It is visible to all members.")

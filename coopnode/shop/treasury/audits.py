@@ -34,7 +34,7 @@ from coopnode.shop.orders import treasury_reporting
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from coopnode.shop.treasury.tables.treasury_totals import AuditRow, TreasuryTotalsTable
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 RETRY_INTERVAL_MS = 3_600_000
 """How often a member checks again whether it can respond, for example once it has received the disputed record."""
@@ -49,9 +49,9 @@ def request_proof(mailbox: MessageBox, trade: TradeKey) -> int:
     """
     tx = mailbox.tx
     context = mailbox.context
-    ledger = LedgerSnapshot(tx, context.require_coop())
+    trades = TradeSnapshot(tx, context.require_coop())
     is_known = all(context.require_coop().get_identity(member_id) for member_id in trade[2:])
-    if not is_known or trade not in ledger.list_disputed_trades(AccountingPeriod(trade[0], trade[0])):
+    if not is_known or trade not in trades.list_disputed_trades(AccountingPeriod(trade[0], trade[0])):
         raise InvalidInputError(
             "These members have no dispute in that month. Run `coopnode treasury show` to list them."
         )
@@ -110,7 +110,7 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
     coop = context.require_coop()
     terms = reports.get_treasurer_terms(tx, coop).get(first.member_id, [])
     is_entitled = any(first_ms <= now_ms <= last_ms for first_ms, last_ms in terms)
-    is_entitled = is_entitled and LedgerSnapshot(tx, coop).is_disputed(trade)
+    is_entitled = is_entitled and TradeSnapshot(tx, coop).is_disputed(trade)
     if not is_entitled or not mailbox.can_auto_reply:
         if now_ms < tx.messages.get_last_activity_ms(first.thread_id) + RESPONSE_PERIOD_MS:
             tx.messages.set_timer(first.thread_id, AUDIT, now_ms + RETRY_INTERVAL_MS)

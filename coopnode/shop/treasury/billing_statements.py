@@ -43,7 +43,7 @@ from coopnode.shop.treasury.rpc_schemas import (
     TreasuryBankAccount,
 )
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
 """The amount columns of the CSV export."""
@@ -55,17 +55,17 @@ _Discrepancy = AccountDiscrepancy | StatementDiscrepancy
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
     """Build all members' billing statements for a period."""
     coop = context.require_coop()
-    ledger = LedgerSnapshot(tx, coop).apply_audits()
-    disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
-    accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
+    trades = TradeSnapshot(tx, coop).apply_audits()
+    disputed_months = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, period.first))]
+    accounts = trades.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
     if period.last >= to_month(context.env.now_ms()) and tx.table(TreasurySaleTable).list_unpublished_accounts():
         # An open month shows this member's fees at once, as the treasury report does.
-        ledger = LedgerSnapshot(tx, coop).add_unpublished_sales(context.member_id).apply_audits()
+        trades = TradeSnapshot(tx, coop).add_unpublished_sales(context.member_id).apply_audits()
     journal = reports.load_journal(tx, context).valid_entries
-    run = statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
+    run = statements.build_statements(accounts, trades.reconcile(period), journal, period.first, period.last)
     by_member = dict(run.statements)
     coop_fees = Counter(run.coop_fees)
-    for key, minor in reports.compute_clawback_fees(tx, context, ledger, period).items():
+    for key, minor in reports.compute_clawback_fees(tx, context, trades, period).items():
         by_member.setdefault(key, statements.MemberStatement()).fee_minor += minor
         coop_fees[key[1]] += minor
     return replace(run, statements=by_member, coop_fees=coop_fees)

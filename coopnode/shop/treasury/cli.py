@@ -49,6 +49,7 @@ def _format_report(amount: PriceSchema | None) -> str:
 @click.option("--date", default="", help="Date of the transaction, such as 2026-12-31. Default: today.")
 @click.option("--until", default="", help="Last day on which the donor is credited publicly, if the policy allows it.")
 @click.option("--url", default="", help="URL of the donor.")
+@click.option("--tax-amount", default="", help="Tax included in the amount; all of it if you pay the tax office.")
 @click.option("--allow-excess", is_flag=True, help="Record a payment that exceeds what was approved or is due.")
 def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> None:
     """Record a journal entry (treasurer only)."""
@@ -68,7 +69,7 @@ def set_account(state: CliContext, /, **fields: str) -> None:
 
 @add_command(treasury, "statement", "", "2026-12 --csv > statements.csv")
 @click.argument("period", required=False, default="")
-@click.option("--member", default="", help="Member ID. Default: your own.")
+@click.option("--member", default="", help="Name or ID of the member. Default: your own.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
 def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool) -> None:
     """Show your monthly statement.
@@ -233,12 +234,11 @@ add_operation(
     treasury,
     rpc_schemas.MarkStatementPaid,
     "Recorded: {result.amount.text}. The entry is visible to all members.",
-    "4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12",
+    "Mill 2026-12",
 )
 add_operation(
     treasury,
     rpc_schemas.RequestProof,
     "Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.",
-    "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
-    "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12",
+    "Mill Bakery 2026-12",
 )

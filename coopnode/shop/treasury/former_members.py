@@ -13,7 +13,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
-from coopnode.shop.treasury.totals import LedgerSnapshot
+from coopnode.shop.treasury.totals import TradeSnapshot
 
 _INPUTS_KEY = "former_accounts_inputs"
 """Key in `meta`: a hash of what the last pass depended on."""
@@ -52,12 +52,12 @@ def preserve_accounts(tx: Transaction, context: NodeContext) -> None:
         return
     tx.meta.set(_INPUTS_KEY, inputs)
     accounts = _FormerAccounts(tx, context, MEMBER_OFFICE, terms)
-    ledger = LedgerSnapshot(tx, coop, 0)
+    trades = TradeSnapshot(tx, coop, 0)
     known = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION) | tx.table(TreasuryTotalsTable).get_roots()
     for author in terms:
         rows = accounts.load_confirmed(author, allow_undecided=author not in known)
         if rows is not None and (root := sha256(b"".join(sorted(rows))).digest()) != known.get(author):
-            ledger.set_account(author, root, sorted(row[1:] for row in rows.values()))
-    ledger.save()
+            trades.set_account(author, root, sorted(row[1:] for row in rows.values()))
+    trades.save()
     if changes := [change for author in terms for change in accounts.build_countersignatures(author)]:
         own_records.publish_records(tx, context, changes)

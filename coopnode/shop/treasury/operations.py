@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from functools import partial
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.i18n import Message
@@ -11,14 +10,13 @@ from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.publication_status import get_publication_status
-from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.governance.proposal_builder import resolve_member
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -29,9 +27,13 @@ from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import parse_account
 from coopnode.shop.invoices.settings import load_bank_country
-from coopnode.shop.treasury import audits, billing_statements, journal_export, payouts, reports, views
-from coopnode.shop.treasury.journal_export import FILE_EXTENSIONS
+from coopnode.shop.ledger import exports
+from coopnode.shop.ledger.mapping import load_mapping
+from coopnode.shop.ledger.periods import DateRange
+from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.rpc_schemas import (
+    FILE_EXTENSIONS,
     ExportJournal,
     ExportStatements,
     GetStatement,
@@ -49,7 +51,7 @@ from coopnode.shop.treasury.rpc_schemas import (
     TreasuryExport,
     TreasuryReportView,
 )
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 _MIN_ID_CHARS = 4
@@ -132,7 +134,10 @@ def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTrea
 def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
     """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
     now_ms = context.env.now_ms()
-    keys = [f"{now_ms:013}-{index}-{context.env.random_bytes(4).hex()}".encode() for index in range(len(values))]
+    # A closing includes the records up to a key, so keys must grow even if the clock does not.
+    stamps = (key[:13] for key in own_records.get_own_records(tx, context, journal.JOURNAL_COLLECTION))
+    stamp = max([now_ms, *(int(digits) + 1 for digits in stamps if digits.isdigit())])
+    keys = [f"{stamp:013}-{index:06}-{context.env.random_bytes(4).hex()}".encode() for index in range(len(values))]
     rows = [
         (journal.JOURNAL_COLLECTION, key, {"at_ms": now_ms} | value) for key, value in zip(keys, values, strict=True)
     ]
@@ -143,14 +148,14 @@ def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json
 
 def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
     """Return a member's monthly billing statement and every member's balance."""
-    member_id = parse_member_id(request.member) if request.member else context.member_id
+    member_id = resolve_member(tx, context, request.member) if request.member else context.member_id
     period = parse_statement_period(request.period, context.env.now_ms())
     report = billing_statements.build_statement_report(tx, context, period, member_id)
     if request.period or report.statements or (report.is_treasurer and report.currencies):
         return report
     # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
-    ledger = LedgerSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id)
-    fees = ledger.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
+    trades = TradeSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id)
+    fees = trades.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
     divisions = filter(None, (entry.division for entry in reports.load_journal(tx, context).valid_entries))
     for month in sorted({key[0] for key in fees} | {to_month(division.at_ms) for division in divisions}):
         other = billing_statements.build_statement_report(tx, context, AccountingPeriod(month, month), member_id)
@@ -169,7 +174,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     require_treasurer(tx, context)
     period = parse_statement_period(request.period, context.env.now_ms())
-    member_id = parse_member_id(request.member)
+    member_id = resolve_member(tx, context, request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
@@ -202,7 +207,12 @@ def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) 
         raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
     mailbox = MessageBox(tx, context)
     currency = _resolve_currency(context, request.currency)
-    trade = period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer)
+    trade = (
+        period.last,
+        currency,
+        resolve_member(tx, context, request.seller),
+        resolve_member(tx, context, request.buyer),
+    )
     return ProofRequestResult(audits.request_proof(mailbox, trade))
 
 
@@ -224,12 +234,9 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
     if request.format not in FILE_EXTENSIONS:
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
     period = parse_period(request.period, context.env.now_ms())
-    loaded = reports.load_journal(tx, context)
-    entries = [entry for entry in loaded.entries if period.contains(entry.payment_month)]
-    get_payee = partial(reports.get_payee, catalog=CatalogReader(tx, context))
-    text = journal_export.export_journal(entries, request.format, get_payee)
-    invoices = (row for row in loaded.invoices if period.contains(to_month(row["at_ms"])))
-    return TreasuryExport(text + (journal_export.export_vat(invoices) if request.format == "hledger" else ""))
+    days = DateRange.from_months(period.first, period.last)
+    export = exports.LedgerExport(days.select(CoopBooks(tx, context).entries), days, load_mapping(tx, is_coop=True))
+    return TreasuryExport(exports.write_cash_book(export) if request.format == "csv" else exports.write_hledger(export))
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:
@@ -276,6 +283,8 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     if request.amount.strip().startswith("-"):
         raise InvalidInputError("The amount cannot be negative. To correct an entry, reverse it.")
     record["amount_minor"] = parse_price_input(request.amount, currency, "amount")
+    if request.tax_amount.strip():
+        record["tax_minor"] = _parse_tax_amount(request, currency, record["amount_minor"])
     record |= {name: text.strip() for name, text in texts.items() if text.strip()}
     if member := request.member.strip():
         record["member"] = resolve_member(tx, context, member)
@@ -305,6 +314,15 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         raise InvalidInputError(
             "Invalid journal entry: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
+
+
+def _parse_tax_amount(request: RecordJournalEntry, currency: str, amount_minor: int) -> int:
+    tax_minor = parse_price_input(request.tax_amount, currency, "tax_amount")
+    if request.kind not in journal.TAXABLE_KINDS or tax_minor > amount_minor:
+        raise InvalidInputError("Only an expense or a contribution can include tax, up to its amount.").for_field(
+            "tax_amount"
+        )
+    return tax_minor
 
 
 def _resolve_currency(context: NodeContext, text: str) -> str:

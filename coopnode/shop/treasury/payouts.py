@@ -15,9 +15,13 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.shop.ledger.accounts import TAX_ACCOUNTS, Account
+from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.treasury import billing_statements, reports
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.totals import AccountingPeriod
 
+_TAX_OFFICE = b"tax"
 _Claim = tuple[journal.JournalEntryKind, str, bytes, int]
 """What an outflow pays: (kind, currency, poll or member ID, the statement's month or the refund's year, else 0)."""
 
@@ -26,7 +30,9 @@ class PayoutCheck:
     """Compares the journal's outflows with the amounts due. Computes each statement and refund at most once."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
-        self._entries = reports.load_journal(tx, context).valid_entries
+        loaded = reports.load_journal(tx, context)
+        self._entries = loaded.valid_entries
+        self._invoices = loaded.invoices.values()
         self._state = context.require_state()
         self._approved = reports.list_approved_spending(tx, context.require_coop())
         self._load_statements = cache(
@@ -67,6 +73,10 @@ class PayoutCheck:
 
     def _get_due_minor(self, claim: _Claim) -> int:
         kind, currency, subject, period = claim
+        if subject == _TAX_OFFICE:
+            income = (row for row in self._entries if row.kind in journal.INCOME_KINDS and row.currency == currency)
+            invoiced_minor = sum(int(row["tax_minor"]) for row in self._invoices if row["currency"] == currency)
+            return invoiced_minor + sum(row.tax_minor for row in income)
         if kind is journal.JournalEntryKind.EXPENSE:
             return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
         if kind is journal.JournalEntryKind.PATRONAGE_REFUND:
@@ -85,7 +95,7 @@ class PayoutCheck:
 
 def _get_claim(entry: journal.JournalEntry) -> _Claim:
     if entry.kind is journal.JournalEntryKind.EXPENSE:
-        return entry.kind, entry.currency, entry.poll_id or b"", 0
+        return entry.kind, entry.currency, _TAX_OFFICE if entry.is_tax_payment else entry.poll_id or b"", 0
     period = entry.accounting_month // (100 if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND else 1)
     return entry.kind, entry.currency, entry.member_id or b"", 0 if entry.kind in journal.CAPITAL_KINDS else period
 
@@ -94,7 +104,7 @@ def _get_claim(entry: journal.JournalEntry) -> _Claim:
 def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> SpendingCover:
     """Compare an unfinished spending proposal with the treasury's funds in its currency. Empty for other proposals.
 
-    Money that is owed to members, or that other votes have approved and is not yet spent, is not available.
+    Money that is owed to members or as tax, or that other votes have approved and is not yet spent, is not available.
     """
     coop = context.require_coop()
     effect = proposal.effect
@@ -109,18 +119,22 @@ def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedSt
         for poll in coop.state.polls.values()
         if poll.effect["kind"] == "spend" and poll.enact_at_ms is not None and poll.poll_id != proposal.statement_id
     }
-    summary = journal.summarize_journal(reports.load_journal(tx, context).valid_entries, currency)
-    committed_minor = max(0, summary.pass_through_minor) + sum(
-        max(0, amount_minor - summary.spent_by_poll.get(poll_id, 0))
+    books = CoopBooks(tx, context)
+    entries = [entry for entry in books.entries if entry.currency == currency]
+    balance_minor = sum_postings(entries, Account.TREASURY)
+    spent = journal.sum_spending(books.journal.valid_entries, currency)
+    owed_minor = max(0, -sum_postings(entries, Account.MEMBERS)) + max(0, -sum_postings(entries, *TAX_ACCOUNTS))
+    committed_minor = owed_minor + sum(
+        max(0, amount_minor - spent[poll_id])
         for poll_id, (amount_minor, approved_currency) in approved.items()
         if approved_currency == currency
     )
     text = _(
         "Treasury balance: {balance}. Already approved for spending or owed to members: {committed}.",
-        balance=format_minor(summary.balance_minor, currency),
+        balance=format_minor(balance_minor, currency),
         committed=format_minor(committed_minor, currency),
     )
-    shortfall_minor = effect["amount_minor"] + committed_minor - summary.balance_minor
+    shortfall_minor = effect["amount_minor"] + committed_minor - balance_minor
     if shortfall_minor <= 0:
         return SpendingCover(text)
     shortfall = format_minor(shortfall_minor, currency)

@@ -25,7 +25,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 
 class ApprovedSpending(Struct, frozen=True):
@@ -64,7 +64,8 @@ def compute_refunds(
     Returns count up to *last_month*, which must not be before the end of the year.
     """
     coop = context.require_coop()
-    entries = load_journal(tx, context).valid_entries
+    loaded = load_journal(tx, context)
+    entries = loaded.valid_entries
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
     policy = dict(coop.state.policy)
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
@@ -75,12 +76,12 @@ def compute_refunds(
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
-    ledger = LedgerSnapshot(tx, coop).apply_audits()
+    trades = TradeSnapshot(tx, coop).apply_audits()
     members = set(coop.state.current)
-    summary = journal.summarize_journal(entries, currency, period.first, period.last)
-    totals_by_member = ledger.reconcile(period).totals
+    fees_paid = journal.sum_paid_fees(entries, currency, period.first, period.last)
+    totals_by_member = trades.reconcile(period).totals
     unpaid = {
-        member_id: totals.fee_minor - summary.fees_paid[member_id]
+        member_id: totals.fee_minor - fees_paid[member_id]
         for (member_id, code), totals in totals_by_member.items()
         if code == currency
     }
@@ -90,13 +91,12 @@ def compute_refunds(
     if first:  # Joining or leaving later must not distribute the same surplus again.
         members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.at_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
-    by_kind = summary.totals_by_kind
-    other_minor = by_kind[JournalEntryKind.CONTRIBUTION] + by_kind[JournalEntryKind.REBATE]
-    accounts = ledger.get_accounts(AccountingPeriod(period.first, last_month))
-    other_minor += sum(summary.fees_paid[payer] for payer in summary.fees_paid.keys() - accounts.keys() - members)
+    other_minor = journal.sum_other_result(loaded, currency, year)
+    accounts = trades.get_accounts(AccountingPeriod(period.first, last_month))
+    other_minor += sum(fees_paid[payer] for payer in fees_paid.keys() - accounts.keys() - members)
     return refunds.allocate_surplus(
         refunds.compute_patronage(accounts, year, currency, unpaid),
-        other_minor - by_kind[JournalEntryKind.EXPENSE],
+        other_minor,
         members,
         basis,
         parameters.get_int_parameter(policy, "reserve_bp"),
@@ -127,7 +127,7 @@ def compute_clawbacks(
 
 
 def compute_clawback_fees(
-    tx: Transaction, context: NodeContext, ledger: LedgerSnapshot, period: AccountingPeriod
+    tx: Transaction, context: NodeContext, trades: TradeSnapshot, period: AccountingPeriod
 ) -> Counter[tuple[bytes, str]]:
     """Return what is added to a period's fees, by member and currency, to take back paid patronage refunds.
 
@@ -136,7 +136,7 @@ def compute_clawback_fees(
     fees = Counter[tuple[bytes, str]]()
     years = list_paid_refunds(tx, context)
     sold = (
-        (entry.sold for account in ledger.get_accounts(period).values() for entry in account.values()) if years else ()
+        (entry.sold for account in trades.get_accounts(period).values() for entry in account.values()) if years else ()
     )
     if any(total.late_credit_minor or total.fee_minor < 0 for total in sold):
         for year, currency in years:

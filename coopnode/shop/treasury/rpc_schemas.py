@@ -17,6 +17,9 @@ from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.bank_accounts import NationalFields
 
+FILE_EXTENSIONS = {"csv": "csv", "hledger": "journal"}
+"""By export format."""
+
 
 class TreasuryMonthView(Struct):
     """One month's fees due, income and expenses."""
@@ -280,6 +283,8 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
     url: Annotated[str, Input("Link", "url", max_length=400)] = ""
     allow_excess: bool = False
     """Record an outflow although it exceeds what was approved or is due. All members see it flagged."""
+    tax_amount: Annotated[str, Input("Included tax", "amount")] = ""
+    """For a payment to or from the tax office, the whole amount."""
 
 
 class ReverseJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.reverse"):
@@ -327,7 +332,7 @@ class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid
 class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof"):
     """Ask for the signed orders behind a dispute (treasurer only).
 
-    SELLER and BUYER are member IDs. PERIOD defaults to the last completed month.
+    SELLER and BUYER are names or IDs. PERIOD defaults to the last completed month.
     """
 
     permission = Permission.TREASURY_WRITE

@@ -52,7 +52,7 @@ class AccountingPeriod(Struct, frozen=True):
         return self.first <= month <= self.last
 
 
-class LedgerSnapshot:
+class TradeSnapshot:
     """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
     def __init__(self, tx: Transaction, coop: LocalCoopView, max_members: int | None = None) -> None:
@@ -108,6 +108,10 @@ class LedgerSnapshot:
             reconciliation, self._iter_carried_totals(period.last), period.first, period.last
         )
 
+    def list_months(self, period: AccountingPeriod) -> list[int]:
+        """Return the months of a period in which anybody has traded, in order."""
+        return sorted({row[0] for row in self._iter_totals(period)})
+
     def list_disputed_trades(self, period: AccountingPeriod) -> list[TradeKey]:
         """Return the trades in a period whose two reports differ, sorted.
 
@@ -128,7 +132,7 @@ class LedgerSnapshot:
         """Return whether the seller's and the buyer's report of a trade differ."""
         return trade[2] != trade[3] and sales_reports.is_disputed(*self._get_reports(trade))
 
-    def add_unpublished_sales(self, own_id: bytes) -> LedgerSnapshot:
+    def add_unpublished_sales(self, own_id: bytes) -> TradeSnapshot:
         """Count this member's trades that are not published yet, without disputing them. Do not `save` afterward."""
         keys = [AccountKey(*account) for account in self._tx.table(TreasurySaleTable).list_unpublished_accounts()]
         entries = {key: build_own_entry(self._tx, own_id, key) for key in keys}
@@ -138,7 +142,7 @@ class LedgerSnapshot:
             self._discrepancies = {trade: flag and trade in disputed for trade, flag in self._discrepancies.items()}
         return self
 
-    def apply_audits(self) -> LedgerSnapshot:
+    def apply_audits(self) -> TradeSnapshot:
         """Count what this node's own audits have proven for trades that are still disputed. Do not `save` afterward."""
         for trade, audit in self._tx.table(TreasuryTotalsTable).get_audits().items():
             if audit.proven is None or not self.is_disputed(trade):
@@ -254,9 +258,9 @@ def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int
     """Update the stored sales totals of up to *max_members* members and return how many are still out of date."""
     if context.coop is None:
         return 0
-    ledger = LedgerSnapshot(tx, context.coop, max_members)
-    ledger.save()
-    return ledger.pending_count
+    trades = TradeSnapshot(tx, context.coop, max_members)
+    trades.save()
+    return trades.pending_count
 
 
 def _diff_keys(previous: MemberAccount, current: MemberAccount) -> list[AccountKey]:

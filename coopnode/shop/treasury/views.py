@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from functools import partial
 
@@ -14,8 +15,13 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
+from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.periods import DateRange, get_month
+from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.treasury import reports, rpc_schemas
 from coopnode.shop.treasury.billing_statements import build_discrepancy_view, may_be_delayed
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.payouts import PayoutCheck
 from coopnode.shop.treasury.rpc_schemas import (
     DisputedTradeView,
@@ -25,7 +31,7 @@ from coopnode.shop.treasury.rpc_schemas import (
     TreasuryMonthView,
 )
 from coopnode.shop.treasury.tables.treasury_totals import AuditRow, TreasuryTotalsTable
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 
 class TreasuryReport:
@@ -37,10 +43,11 @@ class TreasuryReport:
         self._period = period
         self._catalog = CatalogReader(tx, context)
         coop = context.require_coop()
-        ledger = LedgerSnapshot(tx, coop).add_unpublished_sales(context.member_id)
-        self._reconciliation = ledger.apply_audits().reconcile(period)
-        self._clawbacks = reports.compute_clawback_fees(tx, context, ledger, period)
-        self._journal = reports.load_journal(tx, context)
+        trades = TradeSnapshot(tx, coop).add_unpublished_sales(context.member_id)
+        self._reconciliation = trades.apply_audits().reconcile(period)
+        self._clawbacks = reports.compute_clawback_fees(tx, context, trades, period)
+        self._books = CoopBooks(tx, context)
+        self._journal = self._books.journal
         self._payouts = PayoutCheck(tx, context)
         self._costs = list(reports.iter_node_costs(tx, coop))
 
@@ -67,9 +74,10 @@ class TreasuryReport:
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
         price = partial(PriceSchema.from_minor, currency=currency)
         period = self._period
-        summary = journal.summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
-        by_kind = summary.totals_by_kind
-        income_minor = sum(minor for kind, minor in by_kind.items() if kind in journal.INCOME_KINDS)
+        days = DateRange.from_months(period.first, period.last)
+        until_end = [entry for entry in self._books.entries if entry.currency == currency and entry.day <= days.last]
+        booked = days.select(until_end)
+        spent = journal.sum_spending(self._journal.valid_entries, currency, period.last)
         costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
         entries = [
             row for row in self._journal.entries if row.currency == currency and period.contains(row.payment_month)
@@ -77,48 +85,50 @@ class TreasuryReport:
         excess = [row for row in self._payouts.iter_excess_entries(period) if row.currency == currency]
         return rpc_schemas.CurrencyReportView(
             currency=currency,
-            balance=price(summary.balance_minor),
-            pass_through=price(summary.pass_through_minor),
-            share_capital=price(summary.capital.total()),
-            income=price(income_minor),
-            expenses=price(sum(by_kind.values()) - income_minor),
-            totals_by_kind={kind.value: price(minor) for kind, minor in by_kind.items()},
-            months=list(self._iter_months(entries, currency)),
+            balance=price(sum_postings(until_end, Account.TREASURY)),
+            pass_through=price(-sum_postings(until_end, Account.MEMBERS)),
+            share_capital=price(-sum_postings(until_end, Account.CAPITAL)),
+            income=price(-sum_postings(booked, *INCOME_ACCOUNTS)),
+            expenses=price(sum_postings(booked, *EXPENSE_ACCOUNTS)),
+            totals_by_kind={kind: price(minor) for kind, minor in _sum_by_kind(booked).items() if minor},
+            months=list(self._iter_months(booked, currency)),
             approvals=[
                 rpc_schemas.ApprovedSpendingView(
-                    row.poll_id.hex(), row.title, price(row.amount_minor), price(summary.spent_by_poll[row.poll_id])
+                    row.poll_id.hex(), row.title, price(row.amount_minor), price(spent[row.poll_id])
                 )
                 for row in reports.list_approved_spending(self._tx, self._context.require_coop())
                 if row.currency == currency
             ],
             excess_entries=[_build_entry_view(entry, self._catalog) for entry in excess],
             entries=[_build_entry_view(entry, self._catalog) for entry in entries],
-            members=sorted(self._iter_members(summary, currency), key=lambda row: (row.member_name, row.member)),
+            members=sorted(self._iter_members(currency), key=lambda row: (row.member_name, row.member)),
             node_costs=rpc_schemas.NodeCostsView(
                 len(costs), price(sum(cost.minor for cost in costs.values())), costs.get(self._context.member_id)
             ),
         )
 
-    def _iter_months(self, entries: list[journal.JournalEntry], currency: str) -> Iterator[TreasuryMonthView]:
+    def _iter_months(self, entries: list[LedgerEntry], currency: str) -> Iterator[TreasuryMonthView]:
         """Yield fees due, income and expenses for each month with activity."""
-        rows = {month: [minor, 0, 0] for (month, code), minor in self._reconciliation.fees.items() if code == currency}
+        fees = {month: minor for (month, code), minor in self._reconciliation.fees.items() if code == currency}
+        by_month = defaultdict(list)
         for entry in entries:
-            if entry.reversal is None and entry.affects_surplus:
-                column = 1 if entry.kind in journal.INCOME_KINDS else 2
-                rows.setdefault(entry.payment_month, [0, 0, 0])[column] += entry.amount_minor
-        for month, amounts in sorted(rows.items()):
+            by_month[get_month(entry.day)].append(entry)
+        for month in sorted({*fees, *by_month}):
+            income_minor = -sum_postings(by_month[month], *INCOME_ACCOUNTS)
+            amounts = fees.get(month, 0), income_minor, sum_postings(by_month[month], *EXPENSE_ACCOUNTS)
             yield TreasuryMonthView(month, *(PriceSchema.from_minor(minor, currency) for minor in amounts))
 
-    def _iter_members(self, summary: journal.JournalSummary, currency: str) -> Iterator[MemberTotalsView]:
+    def _iter_members(self, currency: str) -> Iterator[MemberTotalsView]:
         price = partial(PriceSchema.from_minor, currency=currency)
+        fees_paid = journal.sum_paid_fees(self._journal.valid_entries, currency, self._period.first, self._period.last)
         year = self._period.first // 100
         shares = self._payouts.get_refunds(year, currency)
         by_member = {
             member: totals for (member, code), totals in self._reconciliation.totals.items() if code == currency
         }
-        for member_id in {*by_member, *summary.fees_paid, *self._context.require_state().current}:
+        for member_id in {*by_member, *fees_paid, *self._context.require_state().current}:
             totals = by_member.get(member_id, MemberTotals())
-            paid_minor = summary.fees_paid[member_id]
+            paid_minor = fees_paid[member_id]
             refunded_minor = self._payouts.get_refund_paid_minor(member_id, year, currency)
             fee_minor = totals.fee_minor + self._clawbacks[member_id, currency]
             if member_id in by_member or member_id in shares or fee_minor or paid_minor or refunded_minor:
@@ -135,6 +145,17 @@ class TreasuryReport:
                     patronage_refund=price(shares.get(member_id, 0) - refunded_minor),
                     patronage_refund_paid=price(refunded_minor),
                 )
+
+
+def _sum_by_kind(entries: list[LedgerEntry]) -> Counter[str]:
+    """Return the co-op's own money that came in or went out, by the kind of journal entry."""
+    totals = Counter[str]()
+    for entry in entries:
+        if entry.account in (*INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS):
+            sign = 1 if entry.type in journal.INCOME_KINDS else -1
+            totals[entry.type] += sign * sum_postings([entry], Account.TREASURY)
+    totals[journal.JournalEntryKind.REBATE.value] = -sum_postings(entries, Account.REBATES)
+    return totals
 
 
 def _build_dispute_view(

@@ -35,7 +35,7 @@ from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 from tests.modules.group_buys import group_buy_environment
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment
 from tests.modules.group_buys.organizer_backup import back_up_organizer, restore_organizer
@@ -470,7 +470,7 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
     }
     context = group_buy_env.net["bert"].context
     settled = context.database.read(
-        lambda tx: LedgerSnapshot(tx, context.require_coop()).reconcile(AccountingPeriod(0, 999_912))
+        lambda tx: TradeSnapshot(tx, context.require_coop()).reconcile(AccountingPeriod(0, 999_912))
     )
     organizer = settled.totals[context.member_id, "EUR"]
     assert (organizer.shares_fee_minor, organizer.group_buy_fee_minor) == (113, 114)

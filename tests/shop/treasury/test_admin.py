@@ -23,7 +23,7 @@ from coopnode.shop.treasury import billing_statements as treasury_statements
 from coopnode.shop.treasury import filters as treasury_filters
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, TreasuryMonthView
-from coopnode.shop.treasury.totals import LedgerSnapshot
+from coopnode.shop.treasury.totals import TradeSnapshot
 from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
@@ -97,7 +97,7 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
         {(202611, "EUR"): 150, (202612, "EUR"): 50},
     )
     approval = reports.ApprovedSpending(bytes(32), "Leaflets", 500, "EUR")
-    monkeypatch.setattr(LedgerSnapshot, "reconcile", lambda *_: reconciliation)
+    monkeypatch.setattr(TradeSnapshot, "reconcile", lambda *_: reconciliation)
     monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
     monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "equal")
     await member.post_form("/admin/treasury", kind="contribution", amount="108")

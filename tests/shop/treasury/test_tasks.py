@@ -10,7 +10,7 @@ from coopnode.node.runtime import periodic_tasks
 from coopnode.node.state.context import NodeContext
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.shop.treasury.tasks import BUSY_INTERVAL_S, update_treasury_totals
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import buy_flour, publish_all_accounts
 from tests.shop.treasury.treasury_coop import transport as transport
@@ -51,7 +51,7 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
 
     def count_stored(tx: Any) -> tuple[int, int]:
         return len(tx.table(TreasuryTotalsTable).get_roots()), len(
-            LedgerSnapshot(tx, coop).reconcile(AccountingPeriod(0, 999_912)).totals
+            TradeSnapshot(tx, coop).reconcile(AccountingPeriod(0, 999_912)).totals
         )
 
     assert host.context.database.read(count_stored) == (3, 3)

@@ -25,7 +25,7 @@ from coopnode.protocol.treasury.sales_reports import (
     SalesTotal,
 )
 from coopnode.shop.treasury import totals
-from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 from tests.support.reconciliation import reconcile_accounts
 
 pytestmark = pytest.mark.quick
@@ -78,7 +78,7 @@ def assert_totals_match(tx: Transaction, coop: Any, expected_accounts: AccountsB
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual = LedgerSnapshot(tx, coop).reconcile(period)
+        actual = TradeSnapshot(tx, coop).reconcile(period)
         expected = reconcile_accounts(in_period)
         assert actual.totals == {
             key: item for key, item in sorted(expected.totals.items()) if item != sales_reports.MemberTotals()
@@ -87,9 +87,9 @@ def assert_totals_match(tx: Transaction, coop: Any, expected_accounts: AccountsB
         assert {key: item for key, item in actual.fees.items() if item} == {
             k: item for k, item in expected.fees.items() if item
         }
-        assert {
-            item: entries for item, entries in LedgerSnapshot(tx, coop).get_accounts(period).items() if entries
-        } == {item: entries for item, entries in in_period.items() if entries}
+        assert {item: entries for item, entries in TradeSnapshot(tx, coop).get_accounts(period).items() if entries} == {
+            item: entries for item, entries in in_period.items() if entries
+        }
 
 
 @pytest.fixture
@@ -127,7 +127,7 @@ def test_former_members_account_outlasts_their_catalog(database: Database) -> No
     database.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
     database.write(totals.update_stored_totals, SimpleNamespace(coop=fake_membership()), 9)  # type: ignore[arg-type]
     database.write(write_account, anna, {AccountKey(202612, "EUR", other): None for other in (anna, bert)})
-    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR))
+    actual = database.read(lambda tx: TradeSnapshot(tx, fake_membership(anna)).reconcile(YEAR))
     assert (actual.totals[anna, "EUR"].fee_minor, actual.discrepancies) == (40, ())
 
 
@@ -141,7 +141,7 @@ def test_overflowing_account_is_ignored(database: Database) -> None:
         write_account, bert, {AccountKey(202612, "EUR", anna): AccountEntry(SalesTotal(1_000, 20, 1, bytes(32)))}
     )
     assert database.write(totals.update_stored_totals, SimpleNamespace(coop=fake_membership()), 9) == 0  # type: ignore[arg-type]
-    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership()).reconcile(YEAR)).totals
+    actual = database.read(lambda tx: TradeSnapshot(tx, fake_membership()).reconcile(YEAR)).totals
     assert (actual[anna, "EUR"].sold_minor, actual[bert, "EUR"].sold_minor) == (0, 1_000)
 
 

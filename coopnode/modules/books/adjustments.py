@@ -1,0 +1,114 @@
+"""The entries that follow from a sale's balance: advance payments, and bad debts with their recovery. Pure.
+
+Both compare what an account should hold for the sale with what it does hold, and book the difference. They thus
+need no case for a cancellation, a backdated payment or a closed period.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date, tzinfo
+
+from msgspec.structs import replace
+
+from coopnode.common.i18n import to_date
+from coopnode.modules.books.order_entries import iter_subtotals
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.reducer import reduce_order
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.periods import get_month
+
+
+def iter_advances(
+    order: OrderState, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date, zone: tzinfo
+) -> Iterator[LedgerEntry]:
+    """Yield the changes, from month to month, in what is paid but not yet supplied.
+
+    It bears tax (Directive 2006/112/EC, Article 65, and other VAT laws alike), except under a US sales tax.
+    *booked* has the sale's entries in its currency, closed ones included. *base* has the seller's country.
+    """
+    held = [entry for entry in booked if entry.account is Account.ADVANCES]
+    sales = [entry for entry in booked if entry.is_sale]
+    event_days = [to_date(event.message.sent_at_ms, zone) for event in order.history]
+    days = sorted(max(open_day, day) for day in (*event_days, *(entry.day for entry in sales)))
+    for last_day in {get_month(day): day for day in days}.values():
+        until = [entry for entry in sales if entry.day <= last_day]
+        target = []
+        if (paid_minor := -_get_debt_minor(until)) > 0:
+            agreed = _list_agreed(order, sum(day <= last_day for day in event_days), base)
+            unsupplied = _sum_by_tax(map(_as_advance, (*agreed, *(-entry for entry in until))))
+            target = _take(unsupplied, paid_minor)
+        day = max((entry.day for entry in until if get_month(entry.day) == get_month(last_day)), default=last_day)
+        for change in _sum_by_tax((*target, *(-entry for entry in held))):
+            kind = "advance" if change.gross_minor > 0 else "advance_cleared"
+            held.append(_build_adjustment(change, kind, Account.ADVANCES, max(day, open_day)))
+            yield held[-1]
+
+
+def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date) -> Iterator[LedgerEntry]:
+    """Yield the entries that keep a sale's debt out of the receivables from a day on, which must be open."""
+    held = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
+    sales = [entry for entry in booked if entry.is_sale]
+    for day in sorted({max(first_day, entry.day) for entry in sales}):
+        until = [entry for entry in sales if entry.day <= day]
+        lost = _take(_sum_by_tax(until), max(0, _get_debt_minor(until)))
+        is_paid = any(entry.day == day and entry.paid_minor > 0 for entry in sales)
+        for change in _sum_by_tax(-entry for entry in (*lost, *held)):
+            if is_paid and change.gross_minor > 0:
+                held.append(_build_adjustment(change, "recovery", Account.RECOVERED, day))
+            else:
+                held.append(_build_adjustment(change, "write_off", Account.BAD_DEBTS, day))
+            yield held[-1]
+
+
+def _get_debt_minor(entries: Iterable[LedgerEntry]) -> int:
+    return sum(entry.gross_minor - entry.paid_minor for entry in entries)
+
+
+def _list_agreed(order: OrderState, event_count: int, base: LedgerEntry) -> list[LedgerEntry]:
+    """Return what the buyer had to pay after some events, or when ordering if the payment is dated before that."""
+    placed = (n for n, event in enumerate(order.history, 1) if event.kind is OrderEventKind.PLACE_ORDER)
+    event_count = max(event_count, next(placed, 1))
+    if event_count < len(order.history):
+        order = reduce_order([event.message for event in order.history[:event_count]])
+    if not (order.number or order.status is OrderStatus.ORDERED):
+        return []
+    return [entry for _, entry in iter_subtotals(order, order.total, base, base.country)]
+
+
+def _as_advance(entry: LedgerEntry) -> LedgerEntry:
+    """Return a charge with only the tax that is due on paying it early."""
+    if entry.tax_category == "S" and entry.country != "US":
+        return entry
+    untaxed = replace(entry, tax_category="", tax_percent="", country="", is_foreign=False, named_taxes=())
+    return replace(untaxed, net_minor=entry.net_minor + entry.tax_minor, tax_minor=0)
+
+
+def _sum_by_tax(entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
+    """Add up the charges under each tax."""
+    sums: dict[str, LedgerEntry] = {}
+    for entry in entries:
+        if not entry.paid_minor:
+            charge = replace(entry, net_minor=entry.net_minor + entry.rounding_minor, rounding_minor=0, deposit_minor=0)
+            key = entry.tax_key
+            sums[key] = sums[key] + charge if key in sums else charge
+    return [entry for entry in sums.values() if not entry.is_empty]
+
+
+def _take(charges: list[LedgerEntry], amount_minor: int) -> list[LedgerEntry]:
+    """Return the same fraction of each charge, so that they add up to an amount or else to their total."""
+    amount_minor = min(amount_minor, sum(entry.gross_minor for entry in charges))
+    if amount_minor <= 0:
+        return []
+    charges = [entry for entry in charges if entry.gross_minor > 0]
+    amounts = allocate_by_weight(amount_minor, [entry.gross_minor for entry in charges])
+    return list(map(LedgerEntry.take, charges, amounts))
+
+
+def _build_adjustment(change: LedgerEntry, kind: str, account: Account, day: date) -> LedgerEntry:
+    entry_id = f"{change.order_id} {kind} {day} {change.tax_key}"
+    return replace(change, id=entry_id, type=kind, account=account, day=day, document_day=day, tax_day=None, number="")

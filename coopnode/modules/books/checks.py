@@ -1,0 +1,85 @@
+"""What belongs in a period and is still missing, or may be wrong."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from functools import cache
+
+from coopnode.common.i18n import Message, format_month
+from coopnode.modules.books.closings import CLOSED_AT_KEY
+from coopnode.modules.books.service import ShopBooks
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.runtime.backups import hooks as backup_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.periods import ONE_DAY, DateRange, get_month
+from coopnode.shop.taxes.decision import follows_eu_rules
+from coopnode.shop.treasury.books import ACCRUAL, CoopBooks
+from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
+
+_MAX_NAMED = 10
+
+
+def iter_shop_blockers(tx: Transaction, context: NodeContext, books: ShopBooks) -> Iterator[Message]:
+    """Yield what prevents closing. The shop can mend all of it without another member."""
+    if books.undocumented:
+        yield Message(
+            "Orders that are not fully in the books: {count} ({names}). Issue their missing documents.",
+            count=len(books.undocumented),
+            names=_join(books.undocumented),
+        )
+    if tx.meta.get_int(RESTORED_AT_KEY):
+        for faults in backup_hooks.list_restore_faults.run_with_disabled(tx, context):
+            yield from faults
+
+
+def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, period: DateRange) -> Iterator[Message]:
+    """Yield the blockers, and what else to know before closing."""
+    yield from iter_shop_blockers(tx, context, books)
+    if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(CLOSED_AT_KEY):
+        yield Message("A backup was restored. Later sales may be lost: compare with your last export.")
+        if books.closed.is_incomplete(books.entries, period.last):
+            yield Message("Not all entries of a closed period are back. Its original export stays valid.")
+    if names := _join(books.undelivered):
+        yield Message("Invoiced, but booked only once you record the delivery: {names}.", names=names)
+    if names := _join(books.unbilled_purchases):
+        yield Message("Purchases that are not in the books until the seller invoices them: {names}.", names=names)
+    accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
+    if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
+        yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)
+    table = SellerTerms(tx, context, context.member_id).tax_table
+    has_gaps = cache(table.has_local_gaps)
+    sales = (entry for entry in period.select(books.entries) if entry.is_sale and entry.tax_minor)
+    if numbers := sorted({entry.order for entry in sales if len(entry.named_taxes) == 1 and has_gaps(entry.place)}):
+        yield Message(
+            "Orders charged no local tax, because your table lacked their postal code: {count}, such as {number}.",
+            count=len(numbers),
+            number=numbers[0],
+        )
+    if not (context.config.time_zone or follows_eu_rules(table.origin)):
+        yield Message(
+            "Sales may be on the wrong day. Set your time zone under Settings (`coopnode config set time_zone`)."
+        )
+
+
+def iter_coop_gaps(tx: Transaction, context: NodeContext, books: CoopBooks, period: DateRange) -> Iterator[Message]:
+    """Yield what may still change the co-op's open months up to the end of a period."""
+    get_name = CatalogReader(tx, context).get_member_name
+    months = AccountingPeriod(
+        get_month(books.closed_until + ONE_DAY) if books.closed_until else 0, get_month(period.last)
+    )
+    fees = (row for row in books.uninvoiced if row.fee_minor and months.contains(row.month))
+    names = _join(f"{get_name(row.member)} {format_month(row.month)}" for row in fees)
+    if names and books.journal.issuer:  # A co-op without legal details issues no invoices.
+        yield Message("Fees that are booked without tax until you invoice them: {names}.", names=names)
+    trades = TradeSnapshot(tx, context.require_coop()).list_disputed_trades(months)
+    if names := _join(f"{get_name(seller)} {format_month(month)}" for month, _, seller, _ in trades):
+        yield Message("Sales that seller and buyer report differently: {names}.", names=names)
+
+
+def _join(names: Iterable[str]) -> str:
+    unique = list(dict.fromkeys(names))
+    return ", ".join(unique[:_MAX_NAMED]) + (" …" if len(unique) > _MAX_NAMED else "")

@@ -1,0 +1,93 @@
+"""Outside suppliers' bills in the organizer's books. They outlast their group buys."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from msgspec import json
+from msgspec.structs import replace
+
+from coopnode.common.i18n import to_date
+from coopnode.modules.group_buys import price_lists, queries
+from coopnode.modules.group_buys.rpc_schemas import ReceiveDelivery
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.shop_country import get_shop_country
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
+from coopnode.shop.ledger import hooks
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.periods import parse_past_day
+
+_PREFIX = "supplier_bill/"
+"""Keys in `meta` that each hold a bill's entries."""
+
+
+def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy, request: ReceiveDelivery) -> None:
+    """Save or correct the bill for a delivery, and its payment. Raises InvalidInputError for a wrong date."""
+    name = _get_name(key, group_buy)
+    today = to_date(context.env.now_ms(), context.config.zone)
+    before = _load_entries(tx, name)
+    day = parse_past_day(request.date, today, "date") if request.date or not before else before[0].day
+    number = " ".join(request.invoice.split())[:64] or (before[0].number if before else key)
+    charges = _build_charges(tx, context, name, group_buy, day, number)
+    # A rate that a correction removes stays with nothing charged, so that a closed period gets its correction.
+    entries = {entry.id: entry if entry.paid_minor else entry - entry for entry in before}
+    entries |= {entry.id: entry for entry in charges}
+    open_minor = sum(entry.gross_minor - entry.paid_minor for entry in entries.values())
+    if request.paid and open_minor:
+        payment = _start_entry(name, group_buy, parse_past_day(request.paid, today, "paid"), number)
+        payment = replace(payment, id=f"{name} payment {len(entries)}", type="payment", number="")
+        entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer")
+    tx.meta.set(name, json.encode(list(entries.values())))
+
+
+def keep_unrecorded_bills(tx: Transaction, context: NodeContext) -> None:
+    """Save the bills that are known only from their group buys. Call it before changing or deleting one."""
+    for name, entries in _load_unrecorded(tx, context).items():
+        tx.meta.set(name, json.encode(entries))
+
+
+@hooks.list_ledger_entries.implement
+def list_ledger_entries(tx: Transaction, context: NodeContext) -> list[LedgerEntry]:
+    """Return all bills and their payments."""
+    recorded = (_load_entries(tx, name) for name in tx.meta.list_names(_PREFIX))
+    return [entry for entries in (*recorded, *_load_unrecorded(tx, context).values()) for entry in entries]
+
+
+def _load_unrecorded(tx: Transaction, context: NodeContext) -> dict[str, list[LedgerEntry]]:
+    """Return the bills of deliveries under release 0.3 or since a restored backup, dated like their orders."""
+    bills = {}
+    for key, listed in queries.list_own_group_buys(tx, context).items():
+        name = _get_name(key, listed)
+        if listed.supplier and listed.status is GroupBuyStatus.BOUGHT and tx.meta.get(name) is None:
+            group_buy = queries.get_own_group_buy(tx, context, key) or listed
+            day = to_date(listed.sent_ms or listed.closes_ms, context.config.zone)
+            bills[name] = _build_charges(tx, context, name, group_buy, day, key)
+    return bills
+
+
+def _get_name(key: str, group_buy: GroupBuy) -> str:
+    return f"{_PREFIX}{key}/{group_buy.closes_ms}"  # A later group buy may get the same key.
+
+
+def _load_entries(tx: Transaction, name: str) -> list[LedgerEntry]:
+    return json.decode(tx.meta.get(name) or b"[]", type=list[LedgerEntry])
+
+
+def _start_entry(name: str, group_buy: GroupBuy, day: date, number: str) -> LedgerEntry:
+    entry = LedgerEntry(name, "invoice", day, day, group_buy.currency, order_id=name, number=number, invoice=number)
+    return replace(
+        entry, party=group_buy.supplier, description=group_buy.title, account=Account.PURCHASES, is_purchase=True
+    )
+
+
+def _build_charges(
+    tx: Transaction, context: NodeContext, name: str, group_buy: GroupBuy, day: date, number: str
+) -> list[LedgerEntry]:
+    total = price_lists.compute_purchase(group_buy, is_received=True)
+    base = replace(_start_entry(name, group_buy, day, number), country=get_shop_country(tx, context))
+    return [
+        replace(entry, id=f"{name} {entry.tax_key}", rounding_minor=0 if index else total.rounding_minor)
+        for index, entry in enumerate(map(base.with_subtotal, total.subtotals))
+    ]

@@ -1,0 +1,170 @@
+"""Write entries in the layouts of accounting software. Pure."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import date
+
+from msgspec import Struct
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import format_amount, format_minor
+from coopnode.common.text import escape_csv_formula
+from coopnode.shop.ledger import accounts
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.mapping import AccountMapping, look_up
+from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end
+from coopnode.shop.ledger.postings import post
+
+_MAX_QUICKBOOKS_ROWS = 1_000
+_MAX_XERO_ROWS = 300
+_XERO_UNTAXED = {"AU": "BAS Excluded", "GB": "No VAT", "NZ": "No GST"}
+"""What Xero's regional editions call the rate that adds no tax. The tax has postings of its own."""
+
+
+class LedgerExport(Struct, frozen=True):
+    """A period's entries, oldest first, and what layouts need to know about them."""
+
+    entries: Sequence[LedgerEntry]
+    period: DateRange
+    mapping: AccountMapping
+    country: str = ""
+
+    def get_name(self, code: str) -> str:
+        """Return an account's mapped name, or else its own."""
+        return look_up(self.mapping.names, code) or accounts.get_name(code)
+
+    def require_currency(self) -> str:
+        """Return the entries' currency, or "" without any. Raises InvalidInputError if they have several."""
+        currency, *others = {entry.currency for entry in self.entries} or {""}
+        if others:
+            raise InvalidInputError("This file can have only one currency. Choose one.").for_field("currency")
+        return currency
+
+
+def write_hledger(export: LedgerExport) -> str:
+    """Return a journal for hledger and Ledger."""
+    lines = []
+    for entry in export.entries:
+        note = _sanitize(f"{entry.type.replace('_', ' ')} {entry.order} {entry.description}")
+        code = _sanitize(entry.number or entry.invoice or entry.payment_id).replace(")", "]")
+        tags = f"  ; tax_date:{entry.tax_day}" if entry.tax_day else ""
+        lines.append(f"{entry.day} * ({code}) {_sanitize(entry.party) or '-'} | {note}{tags}")
+        for posting in post(entry):
+            amount = format_minor(posting.amount_minor, entry.currency)
+            lines.append(f"    {_sanitize(export.get_name(posting.code))}  {amount}")
+        lines.append("")
+    return "\n".join(lines)
+
+
+def write_journal(export: LedgerExport) -> str:
+    """Return one CSV row for each posting. Those of a transaction add up to 0, and debits are positive."""
+    header = ["transaction", "date", "type", "document", "order", "party", "account", "amount", "currency"]
+    rows: list[Sequence[object]] = [[*header, "account_name", "account_number", "tax_date"]]
+    for number, entry in enumerate(export.entries, 1):
+        texts = [escape_csv_formula(text) for text in (entry.number or entry.invoice, entry.order, entry.party)]
+        for posting in post(entry):
+            amount = format_amount(posting.amount_minor, entry.currency), entry.currency
+            mapped = export.get_name(posting.code), look_up(export.mapping.numbers, posting.code)
+            tax_day = entry.tax_day or entry.day
+            rows.append([number, entry.day, entry.type, *texts, posting.code, *amount, *mapped, tax_day])
+    return _write_csv(rows)
+
+
+def write_list(export: LedgerExport) -> str:
+    """Return one CSV row for each entry."""
+    texts = ["type", "number", "invoice", "order", "party", "party_vat_id", "country", "due", "currency"]
+    texts += ["tax_category", "tax_percent", "payment_method", "payment_id"]
+    amounts = ["net", "tax", "rounding", "gross", "paid"]
+    rows: list[Sequence[object]] = [["date", "document_date", *texts, *amounts, "jurisdiction", "taxes"]]
+    for entry in export.entries:
+        *charged, paid = (format_amount(getattr(entry, f"{name}_minor"), entry.currency) for name in amounts)
+        taxes = (f"{tax.name} {format_amount(tax.tax_minor, entry.currency)}" for tax in entry.named_taxes)
+        rows.append(
+            [
+                entry.day,
+                entry.document_day,
+                *(escape_csv_formula(getattr(entry, name)) for name in texts),
+                *(cell if entry.number or entry.gross_minor else "" for cell in charged),
+                paid if entry.paid_minor else "",
+                escape_csv_formula(entry.place),
+                escape_csv_formula("; ".join(taxes)),
+            ]
+        )
+    return _write_csv(rows)
+
+
+def write_cash_book(export: LedgerExport) -> str:
+    """Return one CSV row for each payment. Money that came in is positive."""
+    rows: list[Sequence[object]] = [("date", "kind", "payee", "amount", "currency", "description", "id")]
+    for entry in export.entries:
+        if entry.paid_minor:
+            amount = format_amount(post(entry)[0].amount_minor, entry.currency), entry.currency
+            party = escape_csv_formula(entry.party)
+            rows.append((entry.day, entry.type, party, *amount, escape_csv_formula(entry.description), entry.id))
+    return _write_csv(rows)
+
+
+def write_quickbooks(export: LedgerExport) -> str:
+    """Return a journal entry for each month, for "Import journal entries" in QuickBooks Online."""
+    currency = export.require_currency()
+    date_format = "%m/%d/%Y" if export.country == "US" else "%d/%m/%Y"
+    rows: list[Sequence[object]] = [("Journal No.", "Journal Date", "Account Name", "Description", "Debits", "Credits")]
+    for day, code, amount_minor in _iter_monthly_totals(export, _MAX_QUICKBOOKS_ROWS):
+        amount = format_amount(abs(amount_minor), currency)
+        sides = (amount, "") if amount_minor > 0 else ("", amount)
+        names = export.get_name(code), accounts.get_name(code)
+        rows.append((f"CN-{day:%Y%m%d}-{currency}", day.strftime(date_format), *names, *sides))
+    return _write_csv(rows)
+
+
+def write_xero(export: LedgerExport) -> str:
+    """Return a manual journal for each month, in Xero's import template. Raises InvalidInputError."""
+    currency = export.require_currency()
+    totals = list(_iter_monthly_totals(export, _MAX_XERO_ROWS))
+    numbers = require_numbers((code for _, code, _ in totals), lambda code: look_up(export.mapping.numbers, code))
+    rate = _XERO_UNTAXED.get(export.country, "Tax Exempt")
+    tracking = ["TrackingName1", "TrackingOption1", "TrackingName2", "TrackingOption2"]
+    rows: list[Sequence[object]] = [
+        ("*Narration", "*Date", "Description", "*AccountCode", "*TaxRate", "*Amount", *tracking)
+    ]
+    for day, code, amount_minor in totals:
+        cells = export.get_name(code), numbers[code], rate, format_amount(amount_minor, currency)
+        # A month's name is unambiguous in every edition.
+        rows.append((f"coopnode {day} {currency}", f"{day:%d %b %Y}", *cells, *("" for _ in tracking)))
+    return _write_csv(rows)
+
+
+def require_numbers(codes: Iterable[str], get_number: Callable[[str], str]) -> dict[str, str]:
+    """Return the accounts' numbers by code. Raises InvalidInputError, naming all that have none."""
+    numbers = {code: get_number(code) for code in sorted(set(codes))}
+    if missing := [accounts.get_name(code) for code, number in numbers.items() if not number]:
+        raise InvalidInputError(
+            "Enter your bookkeeper's numbers for these accounts under Account mapping (`coopnode books map`): {names}.",
+            names=", ".join(missing),
+        )
+    return numbers
+
+
+def _iter_monthly_totals(export: LedgerExport, max_rows: int) -> Iterator[tuple[date, str, int]]:
+    """Yield (last day, code, amount). The importers take too few rows for a month's single postings."""
+    totals = Counter[tuple[date, str]]()
+    for entry in export.entries:
+        for posting in post(entry):
+            totals[min(get_month_end(get_month(entry.day)), export.period.last), posting.code] += posting.amount_minor
+    if len(totals) >= max_rows:
+        raise InvalidInputError("This software imports at most {count} rows. Choose a shorter period.", count=max_rows)
+    return ((*key, amount_minor) for key, amount_minor in sorted(totals.items()) if amount_minor)
+
+
+def _sanitize(text: str) -> str:
+    """Collapse text to one line, and replace hledger's delimiters."""
+    return " ".join(text.split()).translate({ord("|"): "/", ord(";"): ","})
+
+
+def _write_csv(rows: Iterable[Sequence[object]]) -> str:
+    csv.writer(output := io.StringIO()).writerows(rows)
+    return output.getvalue()

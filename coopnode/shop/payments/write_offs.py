@@ -1,0 +1,36 @@
+"""Sales whose debt the seller no longer expects to collect.
+
+A write-off is no order event: the claim stands, and the debtor is not told.
+"""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Final
+
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.payments.status import OPEN_STATUSES, get_payment_status
+
+WRITTEN_OFF: Final = "written_off"
+"""The payment status that the seller sees."""
+_PREFIX = "write_off/"
+"""Keys in `meta`, followed by the sale's ID in hex."""
+
+
+def save_write_off(tx: Transaction, thread_id: bytes, day: date) -> None:
+    """Record that whatever a sale's buyer owes is written off from a day on."""
+    tx.meta.set_int(_PREFIX + thread_id.hex(), day.toordinal())
+    tx.post_commit.needs_backup = True
+
+
+def is_written_off(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether a sale is written off and still not paid in full."""
+    is_owed = bool(order.shipments) and get_payment_status(order) in OPEN_STATUSES
+    return is_owed and bool(tx.meta.get_int(_PREFIX + thread_id.hex()))
+
+
+def load_write_offs(tx: Transaction) -> dict[bytes, date]:
+    """Return the day of each write-off, by the sale's ID."""
+    keys = tx.meta.list_names(_PREFIX)
+    return {bytes.fromhex(key.removeprefix(_PREFIX)): date.fromordinal(tx.meta.get_int(key)) for key in keys}
