@@ -12,6 +12,7 @@ from pathlib import Path
 from benchmarks import microbenchmarks
 from benchmarks.admin_pages import benchmark_admin_pages
 from benchmarks.bank_import import benchmark_bank_import
+from benchmarks.closing import benchmark_closing
 from benchmarks.contract_prices import benchmark_contract_prices
 from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
@@ -161,6 +162,7 @@ def build_suites(
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),
+        "closing": benchmark_closing,
         "invoices": benchmark_invoices,
         "bank": benchmark_bank_import,
         "treasury": lambda: benchmark_treasury(large_count),

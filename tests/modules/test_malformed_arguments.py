@@ -91,6 +91,8 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "bill.set_coop": {"name": "a"},
     "bill.export": {"document": "a", "format": "pdf"},
     "books.show": {"period": "2027"},
+    "books.accounts": {"coop": True},
+    "books.map": {"account": "revenue", "name": "Sales", "number": "200"},
     "books.close": {"period": "2020"},
     "books.complete": {"order": "2027-00001", "period": "2027"},
     "books.export": {"period": "2027", "format": "datev", "consultant": 1001, "client": 1, "accounts": ["a=1"]},

@@ -22,7 +22,7 @@ from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.operations import find_order
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
-from coopnode.shop.payments import status
+from coopnode.shop.payments import status, write_offs
 from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.treasury import reports
 
@@ -53,7 +53,7 @@ class InvoiceIndex:
     @cached_property
     def _unpaid(self) -> list[OrderRow]:
         return self._tx.table(OrderTable).search(
-            OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES), _ALL_ROWS
+            OrderFilter(OrderSide.SELLER.value, payment_statuses=write_offs.CLAIMED_STATUSES), _ALL_ROWS
         )
 
     def search(self, text: str) -> list[IssuedInvoiceRow]:

@@ -23,7 +23,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
-from coopnode.shop.payments import status
+from coopnode.shop.payments import status, write_offs
 from coopnode.shop.payments.recording import PaymentOutcome
 
 MAX_SUGGESTIONS = 3
@@ -146,7 +146,7 @@ class TransactionViewBuilder:
 
     @cached_property
     def _unpaid(self) -> list[_Candidate]:
-        unpaid = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
+        unpaid = OrderFilter(OrderSide.SELLER.value, payment_statuses=write_offs.CLAIMED_STATUSES)
         return [self._load(row) for row in self._mailbox.tx.table(OrderTable).search(unpaid, MAX_CANDIDATES)]
 
     def _load(self, row: OrderRow) -> _Candidate:

@@ -23,7 +23,7 @@ from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
 from coopnode.shop.payments import status
 
-_METHODS = {"pickup": "cash", "invoice": "transfer", "bank transfer": "transfer", "": "other"}
+_METHODS = {"pickup": "cash", "door": "cash", "invoice": "transfer", "bank transfer": "transfer", "": "other"}
 
 
 def iter_entries(
@@ -123,13 +123,14 @@ def _divide_by_month(
     """Divide a subtotal by the value delivered in each month. Each part is dated with the month's last delivery."""
     lines = {number: priced for (number, _), priced in zip(issued.lines, issued.total.lines, strict=False)}
     days = {}
-    values = Counter[tuple[int, bool]]()
+    values = Counter[int]()
     for part in sorted(quantities):
         if part.quantity and (line := lines[part.line]).tax == tax:
             day = to_date(part.at_ms, zone)
-            key = get_month(day), part.is_final
-            days[key] = day
-            values[key] += round(Decimal(line.gross_minor - line.allowance_minor) * part.quantity / line.quantity)
+            days[get_month(day)] = day
+            values[get_month(day)] += round(
+                Decimal(line.gross_minor - line.allowance_minor) * part.quantity / line.quantity
+            )
     if not +values or gross_minor <= 0:
         return [(to_date(min(quantities).at_ms, zone), gross_minor)]
     weights = [max(0, value) for value in values.values()]

@@ -18,7 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.rpc_schemas import InvoiceRunResult
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable, TradeOrderRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.shop_country import get_shop_country
@@ -36,6 +36,7 @@ from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.shop.orders.numbering import INVOICE_SERIES, allocate_number
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import recording, references
+from coopnode.shop.payments.status import is_invoiced_monthly
 
 log = logging.getLogger(__name__)
 
@@ -79,9 +80,7 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
     """Invoice a customer's shipped goods. Orders that cannot share a document get separate invoices."""
     run = InvoiceRunResult([], [])
     groups = defaultdict[Hashable, list[_Part]](list)
-    for row in mailbox.tx.table(TradeAccountTable).list_uninvoiced_orders(shipped_before_ms):
-        if row.customer_id != customer_id:
-            continue
+    for row in _list_due_orders(mailbox.tx, mailbox.context, customer_id, shipped_before_ms):
         try:
             part = _draft_part(mailbox.tx, mailbox.context, row.thread_id)
         except NodeError as error:
@@ -108,12 +107,23 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
     return run
 
 
+def _list_due_orders(tx: Transaction, context: NodeContext, customer_id: bytes, before_ms: int) -> list[TradeOrderRow]:
+    table = tx.table(TradeAccountTable)
+    rows = [row for row in table.list_uninvoiced_orders(before_ms) if row.customer_id == customer_id]
+    # Only a run by hand bills a voided invoice again, since the seller may have voided it for good.
+    for row in table.list_open_orders(customer_id) if before_ms == MAX_INT64 else ():
+        order = recording.load_sale(tx, context, row.thread_id)
+        if row not in rows and is_invoiced_monthly(order) and issuing.get_uninvoiced_fields(order, with_voided=True):
+            rows.append(row)
+    return rows
+
+
 def _draft_part(tx: Transaction, context: NodeContext, thread_id: bytes) -> _Part:
     """Draft one order's share of the invoice. Raises NodeError."""
     order = recording.load_sale(tx, context, thread_id)
     if load_thread(tx, thread_id).next_numbers[order.seller] >= MAX_MESSAGES_PER_SIDE:
         raise InvalidInputError("This order was changed too often. Place a new one.")
-    fields = (issuing.get_uninvoiced_fields(order) or {}) | {"receipt": False}
+    fields = (issuing.get_uninvoiced_fields(order, with_voided=True) or {}) | {"receipt": False}
     try:
         draft, _left_for_next_run = issuing.draft_first_invoice(
             tx, context, thread_id, order, OrderEventKind.INVOICE, fields

@@ -124,7 +124,7 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
     CLOSING: {
         "month": OPTIONAL_FIELDS["month"],
         "seen": validation.array(
-            validation.tuple_of(("author", OPTIONAL_FIELDS["member"]), ("key", validation.binary(1, 255))), 0, 1_000
+            validation.tuple_of(("author", OPTIONAL_FIELDS["member"]), ("key", validation.blob(1, 255))), 0, 1_000
         ),
     },
     BANK_ACCOUNT: {"name": validation.text(1, 280), "iban": validation.text(15, 34), "bic": validation.text(0, 11)},

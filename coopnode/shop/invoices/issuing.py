@@ -47,7 +47,7 @@ from coopnode.shop.orders import addresses, loading, sending
 from coopnode.shop.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
 from coopnode.shop.payments.methods import find_withheld_offer, is_suspect_account
 from coopnode.shop.payments.recording import load_sale
-from coopnode.shop.payments.status import get_method_kind, is_invoiced_monthly
+from coopnode.shop.payments.status import get_method_kind, is_counter_sale, is_invoiced_monthly
 
 DEFAULT_PREFIX = "INV-"
 _PRIVATE_OVERHEAD_BYTES = 100
@@ -202,6 +202,15 @@ def issue_invoice(
     return message
 
 
+def is_documented_at_counter(
+    tx: Transaction, context: NodeContext, order: OrderState, billing: schemas.BillingDetails | None
+) -> bool:
+    """Return whether a counter sale already has the document that invoicing it would give."""
+    if not is_counter_sale(order) or order.invoiced_minor != order.total.total_minor or _is_entered(billing):
+        return False
+    return not (list_open_receipts(order) and parties.load_parties(tx, context, order).buyer.address)
+
+
 def encode_lines(quantities: Mapping[int, Quantity]) -> list[list[int | str]]:
     """Return the `lines` field for the positive quantities, which are given by line number."""
     return [[number, encode_decimal(quantity)] for number, quantity in quantities.items() if quantity > 0]
@@ -228,7 +237,7 @@ def render_files(invoice: Invoice) -> dict[str, bytes]:
 
 
 def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
-    """Issue the invoice or credit note that is due, if automatic invoicing is enabled and nothing is missing."""
+    """Issue the document that is due at the counter or under automatic invoicing, if nothing is missing."""
     pending = get_due_invoice(mailbox.tx, order)
     if pending is not None:
         with suppress(InvalidInputError, ProtocolError):  # the seller is asked when they issue it by hand
@@ -252,7 +261,7 @@ def build_full_credit_note(order: OrderState, number: str) -> Json:
 
 def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind, Json] | None:
     """Return the kind and fields of the invoice or credit note to issue automatically for an order, if any."""
-    if not order.number or not load_invoice_settings(tx).automatic:
+    if not order.number or not (is_counter_sale(order) or load_invoice_settings(tx).automatic):
         return None
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE, {}
@@ -260,17 +269,21 @@ def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind,
     return None if fields is None else (OrderEventKind.INVOICE, fields)
 
 
-def get_uninvoiced_fields(order: OrderState) -> Json | None:
-    """Return the fields of an invoice for what was shipped and never invoiced, or None if there is nothing."""
+def get_uninvoiced_fields(order: OrderState, *, with_voided: bool = False) -> Json | None:
+    """Return the fields of an invoice for what was shipped and never invoiced, or None if there is nothing.
+
+    *with_voided* also invoices what credit notes have taken back without a return.
+    """
     # Nothing is invoiced again at the same price: the seller may have credited it on purpose.
-    remaining = [line.fulfilled for line in order.lines]
-    for invoice in order.invoices:
+    earlier = () if with_voided else order.invoices
+    remaining = [line.fulfilled - (line.returned + line.invoiced if with_voided else 0) for line in order.lines]
+    for invoice in earlier:
         for (number, quantity), priced in zip(invoice.lines, invoice.total.lines, strict=True):
             if not invoices.is_repriced(priced.quoted, order.lines[number].quoted):
                 remaining[number] -= quantity
     quantities = (min(quantity, line.uninvoiced) for quantity, line in zip(remaining, order.lines, strict=True))
     rows = encode_lines(dict(enumerate(quantities)))
-    invoiced_fees = [sum(share.amount_minor for share in invoice.total.shipping) for invoice in order.invoices]
+    invoiced_fees = [sum(share.amount_minor for share in invoice.total.shipping) for invoice in earlier]
     fee_minor = (order.shipping_method or {}).get("fee_minor")
     includes_shipping = invoices.can_invoice_shipping(order) and fee_minor not in invoiced_fees
     if rows:

@@ -44,6 +44,7 @@ from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
 from coopnode.shop.payments import status as payment_status
+from coopnode.shop.payments import write_offs
 from coopnode.shop.shipping import delivery_days
 
 log = logging.getLogger(__name__)
@@ -228,6 +229,7 @@ def _index_order(
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(tx, mailbox.context, thread_id, order, previous)
     customer = loading.load_customer_details(tx, order) if side is OrderSide.SELLER else CustomerDetails()
+    is_written_off = side is OrderSide.SELLER and write_offs.is_written_off(tx, thread_id, order)
     row = OrderRow(
         thread_id,
         side_name,
@@ -244,8 +246,8 @@ def _index_order(
         customer.name,
         is_guest_party(order.buyer),
         notified_count,
-        payment_status.get_payment_status(order),
-        payment_status.get_due_ms(order),
+        write_offs.WRITTEN_OFF if is_written_off else payment_status.get_payment_status(order),
+        None if is_written_off else payment_status.get_due_ms(order),
         (order.quote or {}).get("payment_reference", ""),
         own_event_count=sum(event.side is side for event in order.history),
         display_status=get_display_status(order),

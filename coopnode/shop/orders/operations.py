@@ -353,6 +353,9 @@ def send_order_event(
         _check_reminder(mailbox.tx, order)
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
         return  # double submission
+    is_plain_invoice = kind is OrderEventKind.INVOICE and side is OrderSide.SELLER and not fields
+    if is_plain_invoice and issuing.is_documented_at_counter(mailbox.tx, mailbox.context, order, billing):
+        return  # Scripts for release 0.3 ask for the receipt.
     if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
         raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
     if "amendment" in fields:

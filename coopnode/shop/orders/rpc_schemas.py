@@ -410,12 +410,17 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
 
 
 class CloseOrder(RpcRequest[OrderView], tag="order.close"):
-    """End an unpaid sale as not collected or not paid. No fee or commission is due on it."""
+    """Give up on an unpaid sale.
+
+    If the buyer has the goods, their debt is written off: the sale, its fee and your claim stay. Otherwise the order
+    ends, and no fee or commission is due.
+    """
 
     permission = Permission.ORDERS_WRITE
 
     order: str
     not_collected: Annotated[bool, Option("You still have the goods; put them back into stock.")] = False
+    date: Annotated[str, Option("Day of the write-off, such as 2026-12-31. Default: today.")] = ""
 
 
 RemovableDetail = Literal["email", "phone", "billing_address"]

@@ -12,6 +12,7 @@ from dataclasses import replace
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.i18n import to_date
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
@@ -32,6 +33,7 @@ from coopnode.shop.cart.models import validate_item_quantity
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 from coopnode.shop.invoices.settings import load_taxing_terms
+from coopnode.shop.ledger.periods import parse_past_day
 from coopnode.shop.orders import (
     automatic_texts,
     buyer_automation,
@@ -54,6 +56,7 @@ from coopnode.shop.orders.rpc_schemas import (
     OrderView,
 )
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
 from coopnode.shop.taxes.decision import get_vat_territory
 from coopnode.shop.taxes.editing import parse_exemption
@@ -198,10 +201,14 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
 
 
 def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
-    """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
+    """Write off an unpaid sale or, if the goods are still here, end it as expired. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(tx, thread_id)
+    has_left = any(row.status is not events.ShipmentStatus.READY or row.received for row in order.shipments)
+    if has_left and not request.not_collected:
+        _write_off(mailbox, thread_id, order, request)
+        return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
     if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
@@ -213,6 +220,20 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
         fields = {name: value for name, value in body.items() if name != "event"}
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind(body["event"]), fields)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _write_off(mailbox: MessageBox, thread_id: bytes, order: OrderState, request: CloseOrder) -> None:
+    """Cancel what has not shipped, and write off what is owed for the rest. The caller rolls back on an error."""
+    if order.is_centrally_billed:
+        raise InvalidInputError("This order is settled through the co-op's monthly statement. Ask the treasurer.")
+    if order.balance_due_minor <= 0:
+        raise InvalidInputError("Nothing is owed on this order.")
+    today = to_date(mailbox.context.env.now_ms(), mailbox.context.config.zone)
+    if request.date or not write_offs.is_written_off(mailbox.tx, thread_id, order):
+        write_offs.save_write_off(mailbox.tx, thread_id, parse_past_day(request.date, today, "date"))
+    if any(line.unfulfilled for line in order.lines):
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CANCEL, {})
+    mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
 
 
 def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:

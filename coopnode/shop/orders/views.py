@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from msgspec import convert
+from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_tax_rate
@@ -50,7 +51,7 @@ from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import has_tax_added
-from coopnode.shop.payments import providers
+from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.shop.shipping import delivery_days
@@ -92,6 +93,9 @@ def build_order_view(
     request = order.request or {}
     placement = order.placement or {}
     quote = _build_quote(order, mailbox.context.env.now_ms())
+    payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
+    if side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order):
+        payment = replace(payment, status=write_offs.WRITTEN_OFF)
     collector_id = placement.get("collector")
     method = order.shipping_method
     pending = order.pending_amendment
@@ -144,7 +148,7 @@ def build_order_view(
         paid=build_optional_price(order.paid_minor, currency),
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(order.balance_due_minor, currency),
-        payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
+        payment=payment,
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),

@@ -13,7 +13,7 @@ PaymentMethodName = Annotated[
     str, Meta(max_length=120, description="Name or kind of the payment method; empty selects the seller's first.")
 ]
 PaymentKindName = Literal["pickup", "door", "invoice", "transfer", "link", "check", "stripe"]
-PaymentStatusName = Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due", "refunded"]
+PaymentStatusName = Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due", "refunded", "written_off"]
 PaymentLinkStatus = Literal["", "preparing", "delayed", "ready", "expired"]
 
 

@@ -12,7 +12,7 @@ from msgspec import Struct
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
@@ -139,6 +139,18 @@ def is_entered_by_seller(order: OrderState) -> bool:
     """Return whether the seller's staff entered an order. Another member's node cannot claim that."""
     is_own_site = get_party_member_id(order.buyer) == get_party_member_id(order.seller)
     return is_own_site and (order.request or {}).get("entered_by_seller", False)
+
+
+def is_counter_sale(order: OrderState) -> bool:
+    """Return whether a guest has paid in person, and has been given their goods."""
+    is_unshipped = (order.shipping_method or {}).get("kind") != ShippingKind.SHIP
+    is_in_person = get_payment_kind(order) is PaymentKind.PICKUP or (is_entered_by_seller(order) and is_unshipped)
+    return (
+        is_in_person
+        and is_guest_party(order.buyer)
+        and bool(order.shipments)
+        and order.balance_due_minor <= 0 < order.paid_minor
+    )
 
 
 def is_on_account(order: OrderState) -> bool:

@@ -242,5 +242,6 @@ def get_payment_status_label(name: str) -> str:
         "paid": _("paid"),
         "refund_due": _("refund due"),
         "refunded": _("refunded"),
+        "written_off": _("written off"),
     }
     return labels.get(name, "")

@@ -14,6 +14,8 @@ from coopnode.shop.payments.status import OPEN_STATUSES, get_payment_status
 
 WRITTEN_OFF: Final = "written_off"
 """The payment status that the seller sees."""
+CLAIMED_STATUSES = (*OPEN_STATUSES, WRITTEN_OFF)
+"""Those of the sales for which a payment may arrive."""
 _PREFIX = "write_off/"
 """Keys in `meta`, followed by the sale's ID in hex."""
 

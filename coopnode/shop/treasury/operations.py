@@ -148,7 +148,7 @@ def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json
 
 def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
     """Return a member's monthly billing statement and every member's balance."""
-    member_id = resolve_member(tx, context, request.member) if request.member else context.member_id
+    member_id = _find_trader(tx, context, request.member) if request.member else context.member_id
     period = parse_statement_period(request.period, context.env.now_ms())
     report = billing_statements.build_statement_report(tx, context, period, member_id)
     if request.period or report.statements or (report.is_treasurer and report.currencies):
@@ -174,7 +174,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     require_treasurer(tx, context)
     period = parse_statement_period(request.period, context.env.now_ms())
-    member_id = resolve_member(tx, context, request.member)
+    member_id = _find_trader(tx, context, request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
@@ -210,8 +210,8 @@ def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) 
     trade = (
         period.last,
         currency,
-        resolve_member(tx, context, request.seller),
-        resolve_member(tx, context, request.buyer),
+        _find_trader(tx, context, request.seller),
+        _find_trader(tx, context, request.buyer),
     )
     return ProofRequestResult(audits.request_proof(mailbox, trade))
 
@@ -323,6 +323,11 @@ def _parse_tax_amount(request: RecordJournalEntry, currency: str, amount_minor: 
             "tax_amount"
         )
     return tax_minor
+
+
+def _find_trader(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    """Resolve a name or ID. A full ID need not be a member's, since a member can report trade with anyone."""
+    return bytes.fromhex(text) if re.fullmatch("[0-9a-fA-F]{40}", text) else resolve_member(tx, context, text)
 
 
 def _resolve_currency(context: NodeContext, text: str) -> str:

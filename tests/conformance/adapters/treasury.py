@@ -55,6 +55,18 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
     return {"counted": sorted(entry.entry_id.hex() for entry in entries), "parts": parts}
 
 
+def op_closings(inputs: VectorInput) -> VectorOutput:
+    rows = [(unhex(author), key.encode(), unhex(data)) for author, key, data in inputs["records"]]
+    built = journal.build_journal(rows, {row[0]: [(0, 2**53)] for row in rows})
+    return {
+        "closings": [
+            [closing.month, sorted(key.decode() for author, key in built.keys.values() if closing.covers(author, key))]
+            for closing in built.closings
+        ],
+        "accrued": [[row.key[0].hex(), *row.key[1:], row.fee_minor] for row in built.accruals.values()],
+    }
+
+
 def op_accounts(inputs: VectorInput) -> VectorOutput:
     reconciled = reconcile_accounts(_parse_accounts(inputs))
     return {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter, defaultdict
 from fractions import Fraction
 from typing import Any
@@ -165,6 +166,25 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
         "parts": sorted(parts),
         "counted": sorted(key.hex() for key, value in records.items() if "amount_minor" in value and key not in named),
     }
+
+
+def op_closings(inputs: VectorInput) -> VectorOutput:
+    rows = [(unhex(who), key, decode_canonical(unhex(data), MAX_RECORD_BYTES)) for who, key, data in inputs["records"]]
+    rows.sort(key=lambda row: (row[2]["at_ms"], row[0], row[1]))
+    closings: list[Any] = []
+    accrued = []
+    for author, key, value in rows:
+        if value["kind"] == "accrual":
+            accrued.append([value["member"].hex(), value["month"], value["currency"], value["fee_minor"]])
+        this_month = int(time.strftime("%Y%m", time.gmtime(value["at_ms"] // 1_000)))
+        if (
+            value["kind"] == "closing"
+            and value["month"] < this_month
+            and all(row[0] < value["month"] for row in closings)
+        ):
+            limits = {who: last.decode() for who, last in value["seen"]} | {author: key}
+            closings.append([value["month"], sorted(name for who, name, _ in rows if name <= limits.get(who, ""))])
+    return {"closings": closings, "accrued": accrued}
 
 
 TOTAL_NAMES = ("sold", "bought", "fee", "guests")

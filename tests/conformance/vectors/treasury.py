@@ -194,6 +194,20 @@ def build_treasury_vectors() -> list[Vector]:
     add_rebate("member named twice", "the first record counts", (A, 1, 2), (B, 2, 2), (A, 9, 2))
     add_rebate("division of a contribution", "it has no effect", (A, 1, 2), kind="contribution")
 
+    def add_closings(name: str, description: str, *months: int) -> None:
+        january = {"at_ms": 1_800_000_000_000}
+        gift = {"kind": "contribution", "at_ms": 1, "amount_minor": 100, "currency": "EUR"}
+        fee = {"kind": "accrual", "member": B, "month": 202611, "currency": "EUR", "fee_minor": -5, "sales_minor": -90}
+        rows = [(A, "a1", gift), (A, "a2", fee | january), (A, "a9", gift), (B, "b1", gift), (B, "b2", gift)]
+        for index, month in enumerate(months, 3):
+            rows.append((A, f"a{index}", {"kind": "closing", "month": month, "seen": [[B, b"b1"]], **january}))
+        encoded = [[author.hex(), key, encode(value).hex()] for author, key, value in rows]
+        vectors.append(make_vector(name, description, "closings", records=encoded))
+
+    add_closings("closing", "it covers no record with a later key, whatever its date", 202611, 202612)
+    add_closings("closing of a closed month", "it has no effect", 202612, 202612, 202611)
+    add_closings("closing of a running month", "it has no effect", 202701)
+
     def add_witnesses(
         name: str,
         description: str,

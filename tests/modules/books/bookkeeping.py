@@ -28,9 +28,9 @@ PARIS = {"name": "Cèdre", "street": "1 rue Haute", "postcode": "75001", "city":
 BERLIN = PARIS | {"postcode": "10115", "city": "Berlin", "country": "DE"}
 
 
-def open_shop(directory: Path) -> OrderEnvironment:
+def open_shop(directory: Path, *others: str) -> OrderEnvironment:
     """Return a shop in Berlin on 1 March 2027."""
-    env = create_environment(directory)
+    env = create_environment(directory, others=others)
     env.net["anna"].context.config = replace(env.net["anna"].context.config, time_zone="Europe/Berlin")
     set_time(env, "2027-03-01T08:00Z")
     for sku, fields in LISTINGS.items():

@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.inputs import parse_date_ms
-from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport
+from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, MapAccount
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
@@ -31,11 +31,70 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     shop.net.close()
 
 
-def test_report_warns_of_an_advance_payment_until_it_is_invoiced(env: OrderEnvironment) -> None:
-    order = sell_for_cash(env, is_handed_over=False)
-    assert "due on receipt" in str(run(env, GetBookReport, period="2027-03")["warnings"])
+def test_advance_bears_tax_until_the_goods_are_supplied(env: OrderEnvironment) -> None:
+    order = sell_for_cash(env, is_paid=False, is_handed_over=False)
+    env.send_event("anna", order, "confirm_payment", amount_minor=1_725)
     run(env, IssueInvoice, order=order)
-    assert run(env, GetBookReport, period="2027-03")["warnings"] == []
+    set_time(env, "2027-04-02T10:00Z")
+    assert "once you record the delivery" in str(run(env, CloseBooks, period="2027-03")["warnings"])
+    env.send_event("anna", order, "shipment", status="delivered")
+    half = [("DE", "S", "19", 1_000, 190), ("DE", "S", "7", 500, 35)]
+    assert report(env, "tax") == report(env, "tax", "2027-04") == half
+    assert (report(env, "sales"), report(env, "sales", "2027-04")) == ([], [("EUR", 3_000, 450, 0, 3_450)])
+
+
+def test_invoice_and_credit_note_are_booked_when_the_goods_moved(env: OrderEnvironment) -> None:
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR")
+    order = env.buy(("PAN", 3))
+    for month, action, quantity in (("04", "shipment", 1), ("05", "shipment", 2)):
+        env.send_event("anna", order, action, lines=[[0, quantity]])
+        set_time(env, f"2027-{month}-02T10:00Z")
+    env.send_event("anna", order, "invoice")
+    env.send_event("anna", order, "receive_return", lines=[[0, 1]])
+    set_time(env, "2027-06-02T10:00Z")
+    env.send_event("anna", order, "credit_note")
+    taxes = [[row[-1] for row in report(env, "tax", f"2027-0{month}")] for month in "3456"]
+    assert taxes == [[190], [380], [-190], []]
+
+
+def test_voided_monthly_invoice_is_billed_again_by_hand(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    (order,) = ship_orders(env, [("PAN", 1)])
+    run(env, IssueMonthlyInvoice, customer="bert")
+    sales = report(env, "sales")
+    run(env, VoidInvoice, order=order)
+    assert run(env, IssueMonthlyInvoice, customer="bert")["numbers"] == ["INV-27-00003"]
+    assert report(env, "sales") == sales
+
+
+def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
+    sell_for_cash(env, items=[{"sku": "PAN", "quantity": 1}])
+    with pytest.raises(InvalidInputError, match="Cash and bank:Cash, Liabilities:Tax payable:DE:19, Income:Sales"):
+        export(env, "xero")
+    for account, name in (("sales", "Sales"), ("revenue", "=1+1")):
+        with pytest.raises(InvalidInputError, match=r"no (valid )?account"):
+            run(env, MapAccount, account=account, name=name)
+    for account, name, number in (
+        ("revenue", "Goods", "200"),
+        ("assets:money:cash", "Till", "90"),
+        ("liabilities:tax", "VAT", "820"),
+    ):
+        run(env, MapAccount, account=account, name=name, number=number)
+    # The headings are those of the vendors' guides to importing journals.
+    assert export(env, "xero").decode().splitlines()[:2] == [
+        "*Narration,*Date,Description,*AccountCode,*TaxRate,*Amount,"
+        "TrackingName1,TrackingOption1,TrackingName2,TrackingOption2",
+        "coopnode 2027-03-31 EUR,31 Mar 2027,Till,90,Tax Exempt,11.90,,,,",
+    ]
+    assert export(env, "quickbooks").decode().splitlines() == [
+        "Journal No.,Journal Date,Account Name,Description,Debits,Credits",
+        "CN-20270331-EUR,31/03/2027,Till,Assets:Cash and bank:Cash,11.90,",
+        "CN-20270331-EUR,31/03/2027,VAT,Liabilities:Tax payable:DE:19,,1.90",
+        "CN-20270331-EUR,31/03/2027,Goods,Income:Sales:Taxable:DE:19,,10.00",
+    ]
+    assert b"Goods  -10.00 EUR" in export(env, "hledger")
+    assert b"-10.00,EUR,Goods,200" in export(env, "journal")
+    assert b";90;10000;" in export(env, "datev")
 
 
 @pytest.mark.parametrize("automatic", [False, True])
@@ -99,14 +158,14 @@ def test_goods_outside_vat_get_their_own_invoice(env: OrderEnvironment, steps: l
 
 
 def test_closed_month_has_every_sale_and_never_changes(env: OrderEnvironment) -> None:
-    cash = sell_for_cash(env, is_handed_over=False)
+    cash = sell_for_cash(env)
     unpaid = env.buy(("PAN", 1))
     env.send_event("anna", unpaid, "shipment")
     env.send_event("anna", env.buy(), "shipment", status="ready")  # not a sale yet
     with pytest.raises(InvalidInputError, match="only after"):
         run(env, CloseBooks, period="2027-03")
     set_time(env, "2027-04-03T10:00Z")
-    with pytest.raises(InvalidInputError, match="books: 2"):
+    with pytest.raises(InvalidInputError, match="books: 1"):
         run(env, CloseBooks, period="2027-03")
     complete(env)
     closed = run(env, CloseBooks, period="2027-03")
@@ -139,7 +198,7 @@ def test_oss_and_ec_sales_follow_each_line(env: OrderEnvironment, percent: str, 
 
 
 def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnvironment) -> None:
-    run(env, IssueInvoice, order=sell_for_cash(env), billing={"address": ADDRESS | {"name": '=Mül";ler'}})
+    sell_for_cash(env, customer={"name": "Bo", "billing_address": ADDRESS | {"name": '=Mül";ler'}})
     header, *rows = (line.split(";") for line in export(env, "datev").decode("cp1252").splitlines())
     assert (header[:5], len(header)) == (['"EXTF"', "700", "21", '"Buchungsstapel"', "13"], 31)
     assert header[10:16] == ["1001", "7", "20270101", "4", "20270301", "20270331"]
@@ -151,7 +210,7 @@ def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnviron
     ]
     set_terms(env, credit_limit="100", exemption_reason="Diplomatic mission")
     env.send_event("anna", env.buy(), "invoice")
-    with pytest.raises(InvalidInputError, match="revenue:E"):
+    with pytest.raises(InvalidInputError, match="Sales:Tax-exempt"):
         export(env, "datev")
 
 

@@ -216,19 +216,18 @@ def test_statement_awaits_confirmation_until_the_other_side_could_have_answered(
         transport.net.clock.tick(121)
 
 
-@pytest.mark.parametrize(("status", "stock_milli"), [("ready", 2_000_000), ("shipped", 1_999_000)])
-def test_closing_an_unpaid_order_takes_back_its_fee(transport: FakeTransport, status: str, stock_milli: int) -> None:
+def test_closing_an_uncollected_order_takes_back_its_fee(transport: FakeTransport) -> None:
     order = sell(transport, "tools", "blog")
     context = transport.net["tools"].context
-    act(transport, "tools", order, "shipment", shipment=1, status=status)
-    view = transport.execute("tools", rpc(CloseOrder), order=order, not_collected=status == "ready")
+    act(transport, "tools", order, "shipment", shipment=1, status="ready")
+    view = transport.execute("tools", rpc(CloseOrder), order=order, not_collected=True)
     assert (view["display_status"], view["balance_due"]["minor"]) == ("expired", 0)
     publish_all_accounts(transport)
     assert get_figure(transport, "tools", "fee") == 0
     listing = context.write(lambda tx: CatalogReader(tx, context).get_listing(context.member_id, "pan"))
     assert listing
-    assert listing["stock"][0]["quantity_milli"] == stock_milli
+    assert listing["stock"][0]["quantity_milli"] == 2_000_000
     act(transport, "tools", paid := sell(transport, "tools", "blog"), "confirm_payment")
     for refused in (order, paid):
         with pytest.raises(InvalidInputError, match="nothing has been paid"):
-            transport.execute("tools", rpc(CloseOrder), order=refused)
+            transport.execute("tools", rpc(CloseOrder), order=refused, not_collected=True)

@@ -5,14 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.treasury import journal
-from coopnode.protocol.treasury.journal import INCOME_KINDS, JournalEntry, JournalEntryKind, derive_entry_id
-from tests.protocol.builders import FAST_SETTINGS, raises_rejection
+from coopnode.protocol.treasury.journal import JournalEntry, derive_entry_id
+from tests.protocol.builders import raises_rejection
 
 POLL = b"p" * 32
 
@@ -21,13 +19,6 @@ def make_journal_entry(kind: str, amount_minor: int = 100, **overrides: Any) -> 
     return journal.parse_journal_entry(
         {"kind": kind, "at_ms": 1, "amount_minor": amount_minor, "currency": "EUR", **overrides}
     )
-
-
-@FAST_SETTINGS
-@given(st.lists(st.tuples(st.sampled_from(list(JournalEntryKind)), st.integers(1, 10**9)), max_size=30))
-def test_balance_is_income_minus_expenses(rows: list[tuple[JournalEntryKind, int]]) -> None:
-    totals = journal.summarize_journal([make_journal_entry(kind.value, amount) for kind, amount in rows], "EUR")
-    assert totals.balance_minor == sum(amount if kind in INCOME_KINDS else -amount for kind, amount in rows)
 
 
 def test_reversal_voids_a_payment_once_and_cannot_be_reversed() -> None:
@@ -58,9 +49,8 @@ def test_totals_are_per_currency_and_fees_per_member() -> None:
         make_journal_entry("fee", 30),
         make_journal_entry("patronage_refund", 10, currency="CHF"),
     ]
-    totals = journal.summarize_journal(rows, "EUR")
-    assert (totals.balance_minor, totals.fees_paid) == (100, {b"a" * 20: 70})
-    assert journal.summarize_journal(rows, "CHF").balance_minor == -10
+    assert journal.sum_paid_fees(rows, "EUR", 0, 202611) == {b"a" * 20: 70}
+    assert journal.sum_paid_fees(rows, "CHF", 0, 202611) == {}
 
 
 DECEMBER_MS = 1_797_000_000_000
@@ -73,16 +63,27 @@ def test_payments_count_toward_the_year_they_are_for() -> None:
         make_journal_entry("fee", 70, at_ms=JANUARY_MS, member=b"a" * 20, month=202612),
         make_journal_entry("patronage_refund", 100, at_ms=JANUARY_MS, member=b"b" * 20, month=202612),
     ]
-    before = journal.summarize_journal(rows, "EUR", 202601, 202612)
-    assert (before.balance_minor, before.fees_paid) == (500, {b"a" * 20: 570})
-    after = journal.summarize_journal(rows, "EUR", 202701, 202712)
-    assert (after.balance_minor, after.fees_paid) == (470, {})
+    assert journal.sum_paid_fees(rows, "EUR", 202601, 202612) == {b"a" * 20: 570}
+    assert journal.sum_paid_fees(rows, "EUR", 202701, 202712) == {}
 
 
 def test_voted_budget_cannot_be_reused_next_year() -> None:
     rows = [make_journal_entry("expense", 60, poll=POLL, at_ms=at_ms) for at_ms in (DECEMBER_MS, JANUARY_MS)]
-    totals = journal.summarize_journal(rows, "EUR", 202701, 202712)
-    assert totals.spent_by_poll == {POLL: 120}
+    assert journal.sum_spending(rows, "EUR", 202712) == {POLL: 120}
+    assert journal.sum_spending(rows, "EUR", 202612) == {POLL: 60}
+
+
+def test_tax_is_no_part_of_the_surplus() -> None:
+    rows = (
+        make_journal_entry("contribution", 1_190, tax_minor=190),
+        make_journal_entry("expense", 238, tax_minor=38),
+        make_journal_entry("expense", 152, tax_minor=999),
+        make_journal_entry("rebate", 50, tax_minor=50),
+        make_journal_entry("share_payment", 9_000),
+    )
+    invoices = {b"a": {"month": 197001, "currency": "EUR", "tax_minor": 19}}
+    assert [row.is_tax_payment for row in rows] == [False, False, True, False, False]
+    assert journal.sum_other_result(journal.TreasuryJournal(rows, None, {}, invoices), "EUR", 1970) == 831
 
 
 @pytest.mark.parametrize("changes", [{"kind": "loan"}, {"amount_minor": 0}])

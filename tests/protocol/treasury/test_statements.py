@@ -87,10 +87,9 @@ def test_honest_statements_have_no_discrepancies_and_can_be_settled(sales: list[
         for statement in after.statements.values()
     )
     for currency in ("EUR", "CHF"):
-        totals = journal.summarize_journal(journal_entries, currency)
-        assert (totals.balance_minor, totals.fees_paid.total(), totals.pass_through_minor) == (
-            result.coop_fees.get(currency, 0),
-        ) * 2 + (0,)
+        balance_minor = sum(entry.signed_minor for entry in journal_entries if entry.currency == currency)
+        paid = journal.sum_paid_fees(journal_entries, currency, 0, journal.MAX_MONTH)
+        assert balance_minor == paid.total() == result.coop_fees.get(currency, 0)
 
 
 def test_statement_has_agreed_amounts_and_reports_the_remainder() -> None:

@@ -119,7 +119,7 @@ def test_treasurer_settles_statements_without_counting_them_as_income(transport:
     assert (treasury["balance"]["minor"], treasury["pass_through"]["minor"], treasury["income"]["minor"]) == (
         2_140,
         2_140,
-        0,
+        40,  # the fee, although it is not paid yet
     )
     net.run_operation("cara", rpc(MarkStatementPaid), member=anna, period=MONTH)
     (treasury,) = net.run_operation("anna", rpc(GetTreasuryReport))["currencies"]

@@ -25,7 +25,7 @@ def direct_debit() -> None:
 @click.option("--iban", required=True, help="The account to debit.")
 @click.option("--account-holder", required=True, help="Holder of that account.")
 @click.option("--bic", default="", help="BIC of that account.")
-@click.option("--treasurer", default="", help="The treasurer's member ID, if several have asked.")
+@click.option("--treasurer", default="", help="The treasurer's name or ID, if several have asked.")
 def grant_mandate(state: CliContext, /, **fields: str) -> None:
     """Give the co-op a mandate. Only the treasurer sees your account.
 

@@ -39,11 +39,12 @@ from coopnode.modules.bank.direct_debits.service import (
 )
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.governance.proposal_builder import resolve_member
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
-from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
@@ -139,7 +140,7 @@ def collect_statements(tx: Transaction, context: NodeContext, request: CollectSt
         )
     if request.expected_file_count not in (None, len(plan.files)):
         raise InvalidInputError("Another file has been created since you viewed this page. Review it and try again.")
-    again = {parse_member_id(member).hex() for member in request.again}
+    again = {resolve_member(tx, context, member).hex() for member in request.again}
     lines = [
         line for line in plan.lines if line.status == "ready" or (line.status == "debited" and line.member in again)
     ]

@@ -63,7 +63,7 @@ class GrantMandate(RpcRequest[OwnMandates], tag="treasury.grant_mandate"):
     iban: str
     bic: str = ""
     treasurer: str = ""
-    """A prefix of the member ID; needed only if several treasurers have asked."""
+    """A name or ID; needed only if several treasurers have asked."""
 
 
 class RevokeMandate(RpcRequest[OwnMandates], tag="treasury.revoke_mandate"):

@@ -11,6 +11,7 @@ from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.governance.offices import is_office_holder
+from coopnode.node.governance.proposal_builder import resolve_member
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
@@ -112,7 +113,10 @@ def grant_mandate(tx: Transaction, context: NodeContext, request: schemas.GrantM
         thread
         for thread in _filter_current(tx, context, threads)
         if thread.state.request.body["creditor_id"] == "".join(request.creditor_id.split()).upper()
-        and thread.treasurer_id.hex().startswith(request.treasurer)
+        and (
+            thread.treasurer_id.hex().startswith(request.treasurer)
+            or thread.treasurer_id == resolve_member(tx, context, request.treasurer)
+        )
     ]
     if not requests:
         raise InvalidInputError(

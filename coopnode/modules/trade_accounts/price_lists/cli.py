@@ -114,7 +114,7 @@ def check_price_list(state: CliContext, name: str) -> None:
 @add_command(price_list, "export", "Canteens canteens.csv")
 @click.argument("name")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.option("--seller", default="", help="Member ID of the seller, for a list that you have received.")
+@click.option("--seller", default="", help="Name or ID of the seller, for a list that you have received.")
 def export_price_list(state: CliContext, name: str, file: Path, *, seller: str) -> None:
     """Write a price list to a CSV file, which `import` reads back."""
     exported = state.execute(schemas.ExportPriceList(name, seller))

@@ -12,10 +12,11 @@ from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance.proposal_builder import resolve_member
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -143,7 +144,7 @@ def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: Listin
 
 def export_list(tx: Transaction, context: NodeContext, request: schemas.ExportPriceList) -> schemas.PriceListFile:
     """Return one of this member's lists, or one that applies to it, as CSV. Raises NotFoundError."""
-    if request.seller and (seller := parse_member_id(request.seller)) != context.member_id:
+    if request.seller and (seller := resolve_member(tx, context, request.seller)) != context.member_id:
         return export_customer_list(tx, context, context.member_id, seller, request.name)
     return _export(tx, _require_list(tx, context, request.name))
 

@@ -98,8 +98,6 @@ def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
     unreturned = enumerate(line.fulfilled - line.returned for line in order.lines)
     if ready := [[number, encode_decimal(quantity)] for number, quantity in unreturned if quantity]:
         bodies.append({"event": OrderEventKind.RECEIVE_RETURN.value, "lines": ready, "text": message})
-        if message == automatic_texts.NOT_PAID:  # The goods are gone.
-            bodies[-1] = {**bodies[-1], "restock": False}
     return bodies
 
 

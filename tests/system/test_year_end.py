@@ -1,0 +1,252 @@
+"""Three members' books and the co-op's across a year end: one history worked out by hand, and random ones."""
+
+from __future__ import annotations
+
+import shutil
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, date, timedelta
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import to_date
+from coopnode.common.inputs import parse_date_ms
+from coopnode.modules.books.rpc_schemas import CloseBooks
+from coopnode.modules.group_buys.rpc_schemas import ReceiveDelivery
+from coopnode.modules.storefronts.rpc_schemas import GrantLicense
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.invoices.rpc_schemas import VoidInvoice
+from coopnode.shop.orders.rpc_schemas import CloseOrder
+from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, ReverseJournalEntry
+from tests.modules.bills import billing_coop
+from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
+from tests.modules.trade_accounts.trade_environment import set_terms, ship_orders
+from tests.shop.treasury.treasury_coop import FLOUR, publish_all_accounts, set_policy
+from tests.system.trading_year import COOP, TradingYear
+
+pytestmark = [pytest.mark.batch, pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed")]
+
+PANS = [{"sku": "PAN", "quantity": 10}]
+"""119.00 with 19 %."""
+MEMBERS = ("anna", "bert", "cara")
+ALWAYS = "2027-01-01..2028-12-31"
+MONTHS = ("2027-12", "2028-01", "2028-02")
+
+
+@pytest.fixture
+def year(tmp_path: Path) -> Iterator[TradingYear]:
+    yield (trading := TradingYear(tmp_path))
+    trading.env.net.close()
+
+
+def test_year_end(year: TradingYear) -> None:
+    env = year.env
+    assert env.view_order("anna", sell_for_cash(env, items=PANS))["invoices"][0]["number"] == "INV-27-00001"
+    advance = sell_for_cash(env, items=PANS, is_handed_over=False)
+    debt = env.buy(("PAN", 10))
+    set_terms(env, credit_limit="2000", monthly_invoice=True)
+    (on_account,) = ship_orders(env, [("PAN", 10)])
+    for action in ("shipment", "invoice"):
+        env.send_event("anna", debt, action)
+    for order in (debt, on_account):
+        env.send_event("bert", order, "receive")
+    gift = year.record("contribution", "50", name="Bank")
+    year.divide_rebate("30")
+    year.receive_juice()
+
+    set_time(env, "2028-01-15T09:00Z")
+    publish_all_accounts(env.post)
+    with pytest.raises(InvalidInputError, match="2027-00004"):
+        year.run("anna", CloseBooks, period="2027")
+    with pytest.raises(InvalidInputError, match="until you invoice them: anna 2027-12"):
+        year.run(COOP, CloseBooks, period="2027")
+    year.run("anna", IssueMonthlyInvoice, customer="bert")
+    assert year.run("anna", CloseOrder, order=debt, date="2027-12-31")["payment"]["status"] == "written_off"
+    assert env.view_order("bert", debt)["balance_due"]["minor"] == 11_900
+    year.run("cara", ReverseJournalEntry, entry=gift, reason="Returned")
+    year.issue_bills("cara", "2027-12")
+    closed = {name: year.export(name, "2027") for name in (*MEMBERS, COOP)}
+    for name in closed:
+        year.run(name, CloseBooks, period="2027")
+
+    env.send_event("anna", advance, "shipment", status="delivered")
+    env.send_event("anna", debt, "confirm_payment", amount_minor=5_950, paid_ms=parse_date_ms("2027-12-30"))
+    year.run("bert", ReceiveDelivery, group_buy="far", prices={"juice": "3"}, paid="2028-01-10")
+    year.record("contribution", "7", name="Bank", date="2027-12-30")
+    year.record("expense", "3.80", tax_amount="3.80", name="Tax office")
+    for name in ("anna", "bert"):
+        year.run("cara", MarkStatementPaid, member=name, period="2027-12")
+    assert {name: year.export(name, "2027") for name in closed} == closed
+    check_figures(year)
+
+
+def check_figures(year: TradingYear) -> None:
+    """Three sales and an advance of 100.00 each bear a fee of 23.80, of which 3.80 is tax."""
+    old, new = (year.get_tables("anna", period) for period in ("2027", "2028"))
+    assert (old["tax"], new["tax"][0][3:]) == ([("Germany", "Taxable", "19", 40_000, 7_600)], (0, 0))
+    assert (old["bad_debts"][0][4:], new["bad_debts"][0][4:]) == ((10_000, 0, 1_900), (0, 5_000, -950))
+    assert (old["result"], new["result"]) == ([("EUR", 31_000, 12_000, 19_000)], [("EUR", 15_000, 0, 15_000)])
+    assert (new["balance"], new["advances"]) == ([("EUR", 11_900)], [])
+    old, new = (year.get_tables("bert", period) for period in ("2027", "2028"))
+    assert (old["purchases"][0][3:], new["purchases"][0][3:]) == ((22_000, 4_180), (1_000, 190))
+    assert "FF-1,,Far Foods" in year.export("bert", "2027", "purchases")
+    assert year.ask_hledger("bert", "2028", "payee:Valley")["Assets:Cash and bank"] == 2_000
+    names = ("fees", "contributions", "result", "tax", "held", "balance")
+    assert [[year.get_annual_figures(period)[name] for name in names] for period in ("2027", "2028")] == [
+        [2_000, 5_000, 7_000, 380, 3_000, 8_000],
+        [0, -4_300, -4_300, 0, 0, 2_700],
+    ]
+    for row in ('119,00;"S";;;;;10000;1718', '119,00;"H";;;;;10000;2406', '3,80;"H";;;;;10001;1570'):
+        assert row in year.export("anna", "2027", "datev")
+
+
+class RandomHistory:
+    """Takes random steps. The nodes refuse some of them, which must then change nothing."""
+
+    def __init__(self, year: TradingYear, seed: int) -> None:
+        self.year = year
+        self.rng = Random(seed)
+        self.orders = [sell_for_cash(year.env)]
+        self.records = [year.divide_rebate("10")]
+        self.closed: dict[tuple[str, str], tuple[str, Any]] = {}
+        self.succeeded = Counter[str]()
+
+    def step(self) -> None:
+        action = self.rng.choices((self.order, self.advance_order, self.record, self.bill), (2, 10, 2, 2))[0]
+        with suppress(NodeError):
+            action()
+            self.succeeded[action.__name__] += 1
+        self.year.env.net.clock.tick(self.rng.randint(0, 900))
+
+    def get_past_day(self) -> str:
+        today = to_date(self.year.env.net["anna"].context.env.now_ms(), UTC)
+        return str(max(date(2027, 12, 1), today - timedelta(days=self.rng.choice((0, 0, 20)))))
+
+    def order(self) -> None:
+        env = self.year.env
+        items = [(sku, self.rng.randint(1, 3)) for sku in self.rng.sample(("PAN", "FLOUR", "MILK"), 2)]
+        if (draw := self.rng.random()) < 0.6:
+            self.orders.append(env.buy(*items, customer={"name": "Cafe", "shipping_address": BERLIN}))
+        elif draw < 0.8:
+            self.orders.append(sell_for_cash(env, is_handed_over=False))
+        else:
+            self.orders.append(billing_coop.sell(env))  # through bert's storefront
+
+    def advance_order(self) -> None:
+        order = self.rng.choice(self.orders[-4:])
+        one = {"lines": [[0, 1]]}
+        part = {"amount_minor": self.rng.randint(1, 900), "paid_ms": parse_date_ms(self.get_past_day())}
+        steps: list[tuple[Any, dict[str, Any]]] = [
+            *((action, {}) for action in ("shipment", "invoice", "credit_note", "confirm_payment", VoidInvoice)),
+            *((action, one) for action in ("shipment", "cancel", "receive_return")),
+            ("confirm_payment", part | {"payment_id": "sent twice"}),
+            ("refund", part),
+            (CloseOrder, {"date": self.get_past_day()}),
+        ]
+        action, fields = self.rng.choice(steps)
+        if isinstance(action, str):
+            self.year.env.send_event("anna", order, action, **fields)
+        else:
+            self.year.run("anna", action, order=order, **fields)
+
+    def record(self) -> None:
+        amount = f"{self.rng.randint(100, 9_999) / 100:.2f}"
+        kind = self.rng.choice(("contribution", "expense", "share_payment", "patronage_refund", "rebate", "", ""))
+        if kind == "rebate":
+            self.records.append(self.year.divide_rebate(amount))
+        elif kind:
+            fields = {"member": self.rng.choice(MEMBERS), "date": self.get_past_day(), "allow_excess": True}
+            self.records.append(self.year.record(kind, amount, **fields))
+        else:
+            self.year.run("cara", ReverseJournalEntry, entry=self.rng.choice(self.records), reason="Typo")
+
+    def bill(self) -> None:
+        day = self.get_past_day()
+        self.year.issue_bills(self.rng.choice(("bert", "cara")), day[:7])
+        self.year.run("bert", ReceiveDelivery, group_buy="far", freight=str(self.rng.randint(0, 3)), paid=day)
+        self.year.run("cara", MarkStatementPaid, member=self.rng.choice(MEMBERS[:2]), period=day[:7])
+
+    def close(self, month: str) -> None:
+        complete(self.year.env, month)
+        for name in (*self.rng.sample(MEMBERS, 2), COOP):
+            self.year.run(name, CloseBooks, period=month, incomplete=True)
+            self.closed[name, month] = self.read(name, month)
+
+    def read(self, name: str, month: str) -> tuple[str, Any]:
+        figures = self.year.get_annual_figures("2027") if name == COOP else self.year.get_tables(name, month)
+        return self.year.export(name, month), figures
+
+
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 30))])
+def test_random_history(year: TradingYear, seed: int) -> None:
+    is_central = seed % 3 == 1
+    set_policy(year.env.net, "central_billing", "yes" if is_central else "no")
+    year.run("anna", AddListing, sku="rye", listing=FLOUR, quantity_milli=10**8)
+    year.run("anna", GrantLicense, commission_bp=1_190)
+    year.receive_juice()
+    history = RandomHistory(year, seed)
+    for index, month in enumerate(MONTHS):
+        set_time(year.env, f"{month}-02T09:00Z")
+        for step in range(45):
+            history.step()
+            if index and step == 10:
+                history.close(MONTHS[index - 1])
+    complete(year.env, ALWAYS)
+    publish_all_accounts(year.env.post)
+
+    assert history.succeeded.total() > 50
+    assert {key: history.read(*key) for key in history.closed} == history.closed
+    assert len({year.export(COOP, ALWAYS, reader=name) for name in MEMBERS}) == 1
+    for name in ("anna", "bert", COOP):
+        check_reports(year, name, history.rng.choice(MONTHS))
+    figures = year.get_annual_figures("2027")
+    balances = year.ask_hledger(COOP, "2027")
+    assert figures["result"] == -balances["Income"] - balances["Expenses"]
+    parts = ("capital", "held", "tax", "reserves", "unpaid_fees")
+    assert figures["balance"] == balances["Assets:Treasury"] == sum(figures[name] for name in parts)
+    check_debts(year, history.orders)
+
+
+def check_reports(year: TradingYear, name: str, month: str) -> None:
+    tables = year.get_tables(name, month)
+    changes = year.ask_hledger(name, month)
+    assert tables["result"][0][1:3] == (-changes["Income"], changes["Expenses"])
+    assert sum(row[-1] for row in tables["tax"]) == -changes["Liabilities:Tax payable"]
+    assert sum(row[-1] for row in tables["purchases"]) == changes["Assets:Input tax"]
+    assert sum(row[-1] for row in tables["bad_debts"]) == changes["Assets:Tax on bad debts"]
+    if name != COOP:
+        assert sum(row[1] for row in tables["sales"]) == -changes["Income:Sales"]
+    for account, change in changes.items():
+        rows = [row for row in tables["accounts"] if f"{row[0]}:".replace(": ", ":").startswith(f"{account}:")]
+        assert sum(row[2] - row[3] for row in rows) == change, account
+
+
+def check_debts(year: TradingYear, orders: list[str]) -> None:
+    """Compare both sides of each debt, and the orders and statements, which do not come from the ledger."""
+    sold = year.ask_hledger("anna", ALWAYS, "note:^(invoice|receipt|credit note|payment|refund) 202.-0....$")
+    views = [year.env.view_order("anna", order) for order in orders]
+    invoiced = sum(row["total"]["minor"] for view in views for row in view["invoices"])
+    invoiced -= sum(row["total"]["minor"] for view in views for row in view["credit_notes"])
+    assert -sold["Income"] - sold["Liabilities:Tax payable"] == invoiced
+    assert sold["Assets:Cash and bank"] == sum(view["paid"]["minor"] - view["refunded"]["minor"] for view in views)
+
+    numbers = "|".join(row["number"] for row in year.env.list_orders("bert", side="buyer", status="all")["orders"])
+    # Their orders, and the commissions, which are noted with their month.
+    query = f"note:^(invoice|credit note|payment|refund|accrual) ({numbers}|202.-..)$", "not:payee:Valley"
+    sides = [year.ask_hledger(name, ALWAYS, *query) for name in ("anna", "bert")]
+    debts = ("Assets:Accounts receivable", "Liabilities:Accounts payable", "Assets:Co-op clearing account")
+    assert sum(side[account] for side in sides for account in debts) == 0
+
+    for name in ("anna", "bert"):
+        claim = year.ask_hledger(name, ALWAYS, "payee:Valley")["Assets:Co-op clearing account"]
+        coop = year.ask_hledger(COOP, ALWAYS, f"payee:{name}")
+        assert claim == -coop["Assets:Accounts receivable"] - coop["Liabilities:Members"]
+        statements = [row for month in MONTHS for row in year.run(name, GetStatement, period=month)["statements"]]
+        signs = {"outstanding": 1, "sold": -1, "sales_credits": 1, "bought": 1, "purchase_credits": -1}
+        assert claim == sum(sign * row[field]["minor"] for row in statements for field, sign in signs.items())
