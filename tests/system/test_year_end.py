@@ -240,7 +240,7 @@ def check_debts(year: TradingYear, orders: list[str]) -> None:
     # Their orders, and the commissions, which are noted with their month.
     query = f"note:^(invoice|credit note|payment|refund|accrual) ({numbers}|202.-..)$", "not:payee:Valley"
     sides = [year.ask_hledger(name, ALWAYS, *query) for name in ("anna", "bert")]
-    debts = ("Assets:Accounts receivable", "Liabilities:Accounts payable", "Assets:Co-op clearing account")
+    debts = ("Assets:Accounts receivable", "Liabilities:Trade payables", "Assets:Co-op clearing account")
     assert sum(side[account] for side in sides for account in debts) == 0
 
     for name in ("anna", "bert"):

@@ -132,7 +132,7 @@ def _build_open_items(
         "balance": _sum(Message("Receivables less advance payments"), owed + advances, "currency", _OPEN),
         "receivables": _sum(Message("Open receivables"), owed, "order invoice party due", _OPEN),
         "advances": _sum(Message("Advance payments and refunds due"), advances, "order party", _OPEN),
-        "payables": _sum(Message("Accounts payable"), payables, "party order invoice due", payable),
+        "payables": _sum(Message("Trade payables"), payables, "party order invoice due", payable),
     }
 
 

@@ -22,6 +22,7 @@ from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.shop.ledger import hooks
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.saved_entries import iter_saved_entries
 from coopnode.shop.orders import customer_accounts, loading
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import write_offs
@@ -67,6 +68,7 @@ class ShopBooks:
 
     def _iter_other_entries(self) -> Iterator[LedgerEntry]:
         yield from self._iter_prepaid_entries()
+        yield from iter_saved_entries(self._tx)
         if self._context.coop:
             yield from bills.iter_entries(self._tx, self._context)
             yield from CoopBooks(self._tx, self._context).iter_member_entries()

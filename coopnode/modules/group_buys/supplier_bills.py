@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import date
 
-from msgspec import json
 from msgspec.structs import replace
 
 from coopnode.common.i18n import to_date
@@ -18,16 +17,14 @@ from coopnode.shop.ledger import hooks
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import parse_past_day
-
-_PREFIX = "supplier_bill/"
-"""Keys in `meta` that each hold a bill's entries."""
+from coopnode.shop.ledger.saved_entries import load_entries, save_entries
 
 
 def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy, request: ReceiveDelivery) -> None:
     """Save or correct the bill for a delivery, and its payment. Raises InvalidInputError for a wrong date."""
     name = _get_name(key, group_buy)
     today = to_date(context.env.now_ms(), context.config.zone)
-    before = _load_entries(tx, name)
+    before = load_entries(tx, name)
     day = parse_past_day(request.date, today, "date") if request.date or not before else before[0].day
     number = " ".join(request.invoice.split())[:64] or (before[0].number if before else key)
     charges = _build_charges(tx, context, name, group_buy, day, number)
@@ -39,20 +36,19 @@ def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: Grou
         payment = _start_entry(name, group_buy, parse_past_day(request.paid, today, "paid"), number)
         payment = replace(payment, id=f"{name} payment {len(entries)}", type="payment", number="")
         entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer")
-    tx.meta.set(name, json.encode(list(entries.values())))
+    save_entries(tx, name, entries.values())
 
 
 def keep_unrecorded_bills(tx: Transaction, context: NodeContext) -> None:
     """Save the bills that are known only from their group buys. Call it before changing or deleting one."""
     for name, entries in _load_unrecorded(tx, context).items():
-        tx.meta.set(name, json.encode(entries))
+        save_entries(tx, name, entries)
 
 
 @hooks.list_ledger_entries.implement
 def list_ledger_entries(tx: Transaction, context: NodeContext) -> list[LedgerEntry]:
-    """Return all bills and their payments."""
-    recorded = (_load_entries(tx, name) for name in tx.meta.list_names(_PREFIX))
-    return [entry for entries in (*recorded, *_load_unrecorded(tx, context).values()) for entry in entries]
+    """Return the bills that are not saved."""
+    return [entry for entries in _load_unrecorded(tx, context).values() for entry in entries]
 
 
 def _load_unrecorded(tx: Transaction, context: NodeContext) -> dict[str, list[LedgerEntry]]:
@@ -60,7 +56,7 @@ def _load_unrecorded(tx: Transaction, context: NodeContext) -> dict[str, list[Le
     bills = {}
     for key, listed in queries.list_own_group_buys(tx, context).items():
         name = _get_name(key, listed)
-        if listed.supplier and listed.status is GroupBuyStatus.BOUGHT and tx.meta.get(name) is None:
+        if listed.supplier and listed.status is GroupBuyStatus.BOUGHT and not load_entries(tx, name):
             group_buy = queries.get_own_group_buy(tx, context, key) or listed
             day = to_date(listed.sent_ms or listed.closes_ms, context.config.zone)
             bills[name] = _build_charges(tx, context, name, group_buy, day, key)
@@ -68,11 +64,7 @@ def _load_unrecorded(tx: Transaction, context: NodeContext) -> dict[str, list[Le
 
 
 def _get_name(key: str, group_buy: GroupBuy) -> str:
-    return f"{_PREFIX}{key}/{group_buy.closes_ms}"  # A later group buy may get the same key.
-
-
-def _load_entries(tx: Transaction, name: str) -> list[LedgerEntry]:
-    return json.decode(tx.meta.get(name) or b"[]", type=list[LedgerEntry])
+    return f"supplier_bill/{key}/{group_buy.closes_ms}"  # A later group buy may get the same key.
 
 
 def _start_entry(name: str, group_buy: GroupBuy, day: date, number: str) -> LedgerEntry:

@@ -30,9 +30,11 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTION
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
+from coopnode.shop.ledger.saved_entries import save_entries
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.treasury import operations as treasury
 from coopnode.shop.treasury import rpc_schemas as treasury_schemas
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 
@@ -75,6 +77,7 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
     for path, data in _export_records(tx, context, coop_id):
         tx.predecessors.add_file(f"{directory}/{path}", data)
     _archive_members(tx, context)
+    save_entries(tx, f"predecessor/{directory}", CoopBooks(tx, context).iter_member_entries())
     _delete_predecessor(tx, context)
     context.import_genesis(tx, bundle, coop_id)
     for statement in context.keys.identity.log:

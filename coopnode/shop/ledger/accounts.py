@@ -86,7 +86,7 @@ _NAMES: dict[str, Message] = {
     Account.SHARE: Message("Co-op share"),
     Account.INPUT_TAX: Message("Input tax"),
     Account.BAD_DEBT_TAX: Message("Tax on bad debts"),
-    Account.PAYABLE: Message("Accounts payable"),
+    Account.PAYABLE: Message("Trade payables"),
     Account.ADVANCES: Message("Advance payments"),
     Account.PREPAID: Message("Prepaid credit"),
     Account.MEMBERS: Message("Members"),
