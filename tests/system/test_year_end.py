@@ -27,7 +27,9 @@ from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, 
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
 from tests.modules.trade_accounts.trade_environment import set_terms, ship_orders
-from tests.shop.treasury.treasury_coop import FLOUR, publish_all_accounts, set_policy
+from tests.shop.treasury.departures import leave
+from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy
+from tests.support.message_recovery import back_up, restore
 from tests.system.trading_year import COOP, TradingYear
 
 pytestmark = [pytest.mark.batch, pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed")]
@@ -104,6 +106,37 @@ def check_figures(year: TradingYear) -> None:
     ]
     for row in ('119,00;"S";;;;;10000;1718', '119,00;"H";;;;;10000;2406', '3,80;"H";;;;;10001;1570'):
         assert row in year.export("anna", "2027", "datev")
+
+
+def test_restore_in_mid_month_changes_no_closed_period(year: TradingYear) -> None:
+    env = year.env
+    env.send_event("anna", debt := env.buy(("PAN", 10)), "shipment")
+    env.send_event("bert", debt, "receive")
+    publish_all_accounts(env.post)
+    back_up(env, "anna")
+    set_time(env, "2028-01-02T09:00Z")
+    complete(env, "2027")
+    year.run("anna", CloseBooks, period="2027")
+    year.issue_bills("cara", "2027-12")
+    year.record("fee", "5.95", member="anna", date="2027-12-30")
+    before = [year.ask_hledger("anna", period) for period in ("2027", "2028")]
+    restore(env, "anna")
+    assert [year.ask_hledger("anna", period) for period in ("2027", "2028")] == before
+    year.run("anna", CloseOrder, order=debt, date="2027-12-31")
+    assert year.ask_hledger("anna", "2027") == before[0]
+
+
+def test_member_who_leaves_is_charged_once(year: TradingYear) -> None:
+    sell_for_cash(year.env, items=PANS)
+    publish_all_accounts(year.env.post)
+    set_time(year.env, "2028-01-02T09:00Z")
+    year.run(COOP, CloseBooks, period="2027", incomplete=True)
+    year.issue_bills("cara", "2027-12")
+    leave(year.env.post, "anna")
+    appoint_treasurer(year.env.net, "cara")
+    assert not year.env.net["bert"].context.require_state().is_member(year.env.net["anna"].member_id)
+    assert [year.get_annual_figures(period)["fees"] for period in ("2027", "2028")] == [595, -95]
+    assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == -595
 
 
 class RandomHistory:

@@ -103,7 +103,9 @@ def send_record(mailbox: MessageBox, record: BillRecord, private: Mapping[str, b
         thread_id = mailbox.create_thread_id(BILL, other)
         mailbox.send(BILL, body, thread_id=thread_id, to=[party], private=private)
     if key.charge == FEE:  # so that no other treasurer invoices it again
-        publish_journal_records(mailbox.tx, mailbox.context, body | {"kind": journal.INVOICE, "member": other})
+        invoice = find_invoice(mailbox.tx, msgspec.structs.replace(record, thread_id=thread_id))
+        buyer = {"member": other, "vat_id": invoice.buyer.vat_id if invoice else ""}
+        publish_journal_records(mailbox.tx, mailbox.context, body | buyer | {"kind": journal.INVOICE})
     return thread_id
 
 

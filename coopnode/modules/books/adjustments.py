@@ -22,6 +22,9 @@ from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
 
+_END_OF_DAY = 2**53
+"""Sorts an adjustment after the entries that cause it."""
+
 
 def iter_advances(
     order: OrderState, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date, zone: tzinfo
@@ -111,4 +114,14 @@ def _take(charges: list[LedgerEntry], amount_minor: int) -> list[LedgerEntry]:
 
 def _build_adjustment(change: LedgerEntry, kind: str, account: Account, day: date) -> LedgerEntry:
     entry_id = f"{change.order_id} {kind} {day} {change.tax_key}"
-    return replace(change, id=entry_id, type=kind, account=account, day=day, document_day=day, tax_day=None, number="")
+    return replace(
+        change,
+        id=entry_id,
+        type=kind,
+        account=account,
+        day=day,
+        document_day=day,
+        tax_day=None,
+        number="",
+        sent_ms=_END_OF_DAY,
+    )

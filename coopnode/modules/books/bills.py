@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator
 from datetime import date
 
@@ -24,10 +23,11 @@ from coopnode.shop.treasury.books import ACCRUAL, add_bill
 
 def iter_entries(tx: Transaction, context: NodeContext) -> Iterator[LedgerEntry]:
     """Yield the documents, the payments, and what is due without a document."""
-    uninvoiced = Counter({key: balance.total_minor for key, balance in service.load_commissions(tx).items()})
+    for key, balance in service.load_commissions(tx).items():
+        yield _build_accrual(tx, context, key, balance.total_minor)
     for record in service.list_documents(tx, context):
         if record.key.charge != FEE:
-            uninvoiced[record.key] -= record.amount_minor
+            yield replace(_build_accrual(tx, context, record.key, -record.amount_minor), sent_ms=record.sent_ms)
             yield _build_document(tx, context, record)
     for record in service.list_payments(tx):
         key = record.key
@@ -41,10 +41,13 @@ def iter_entries(tx: Transaction, context: NodeContext) -> Iterator[LedgerEntry]
             payment_method="transfer",
             payment_id=key.reference,
         )
-    for key, amount_minor in uninvoiced.items():
-        entry = _start_entry(tx, context, key, get_month_end(key.month))
-        account = entry.account if entry.is_purchase else Account.COMMISSION_INCOME
-        yield replace(entry, account=account, net_minor=amount_minor)
+
+
+def _build_accrual(tx: Transaction, context: NodeContext, key: BillKey, amount_minor: int) -> LedgerEntry:
+    entry = _start_entry(tx, context, key, get_month_end(key.month))
+    return replace(
+        entry, account=entry.account if entry.is_purchase else Account.COMMISSION_INCOME, net_minor=amount_minor
+    )
 
 
 def _start_entry(tx: Transaction, context: NodeContext, key: BillKey, day: date) -> LedgerEntry:

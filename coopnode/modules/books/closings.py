@@ -30,6 +30,8 @@ CLOSED_DAY_KEY = "books_closed_day"
 CLOSED_AT_KEY = "books_closed_at_ms"
 _LEDGER_START_KEY = "books_ledger_start"
 """The ordinal of the day after those that release 0.3 closed, which have nothing but sales and their payments."""
+_LEDGER_START_AT_KEY = "books_ledger_start_at_ms"
+"""When it closed the last of them."""
 
 
 class BookClosing(NamedTuple):
@@ -59,6 +61,7 @@ class ClosedPeriods:
         self.open_day = date.fromordinal(ordinal + 1)
         """The first day whose entries are not stored."""
         self._ledger_start = date.fromordinal(tx.meta.get_int(_LEDGER_START_KEY) or ordinal + 1)
+        self._ledger_start_ms = tx.meta.get_int(_LEDGER_START_AT_KEY) or tx.meta.get_int(CLOSED_AT_KEY)
         closings = _list_closings(tx, context)
         self._restored = [row for row in closings if row.closed_ms <= tx.meta.get_int(RESTORED_AT_KEY)]
         ordinal = max([ordinal, *(row.ordinal for row in closings)])
@@ -67,8 +70,16 @@ class ClosedPeriods:
 
     def list_changes(self, entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
         """Return what some events' current entries add to their stored ones, on days that are not stored."""
-        changes = (change for parts in _group_by_id(entries).values() for change in self._iter_changes(parts))
-        return [self._move(change) for change in changes if not change.is_empty]
+        by_day = defaultdict(list)
+        for parts in _group_by_id(entries).values():
+            for change in map(self._move, self._iter_changes(parts)):
+                by_day[change.id, change.day, change.is_opening].append(change)
+        return [change for change in map(add_up, by_day.values()) if not change.is_empty]
+
+    def get_booking_day(self, day: date, recorded_ms: int) -> date:
+        """Return when something is booked that is not stored, given its tax date and when it was entered."""
+        closings = ((date.fromordinal(row.ordinal), recorded_ms <= row.closed_ms) for row in self._restored)
+        return apply_closings(max(day, self.open_day), closings)
 
     def is_incomplete(self, entries: list[LedgerEntry], last_day: date) -> bool:
         """Return whether the entries up to a day differ from those that were closed before a restore."""
@@ -80,14 +91,14 @@ class ClosedPeriods:
         if not undone:
             yield from parts
         elif not add_up(parts + undone).is_empty:
-            yield add_up([part for part in parts if part.day < self.open_day] + undone)
+            correction = add_up([part for part in parts if part.day < self.open_day] + undone)
+            yield replace(correction, sent_ms=max(part.sent_ms for part in parts))
             yield from (part for part in parts if part.day >= self.open_day)
 
     def _move(self, entry: LedgerEntry) -> LedgerEntry:
-        if not entry.is_sale and entry.document_day < self._ledger_start:
+        if not entry.is_sale and entry.document_day < self._ledger_start and entry.sent_ms <= self._ledger_start_ms:
             entry = replace(entry, day=entry.document_day, is_opening=True)
-        closings = ((date.fromordinal(row.ordinal), entry.sent_ms <= row.closed_ms) for row in self._restored)
-        return apply_closings(entry.move_to(self.open_day), closings)
+        return entry.move_to(self.get_booking_day(entry.day, entry.sent_ms))
 
 
 def save_closing(tx: Transaction, context: NodeContext, prepared: PreparedClosing) -> None:
@@ -98,7 +109,9 @@ def save_closing(tx: Transaction, context: NodeContext, prepared: PreparedClosin
         record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, [*rows, closing][-MAX_CLOSINGS:]))}
         own_records.publish_records(tx, context, [(POLICY, CLOSINGS_KEY, record)])
     tx.table(BookTable).add(prepared.entries, prepared.event_counts)
-    tx.meta.set_int(_LEDGER_START_KEY, tx.meta.get_int(_LEDGER_START_KEY) or prepared.open_day.toordinal())
+    if not tx.meta.get_int(_LEDGER_START_KEY):
+        tx.meta.set_int(_LEDGER_START_KEY, prepared.open_day.toordinal())
+        tx.meta.set_int(_LEDGER_START_AT_KEY, tx.meta.get_int(CLOSED_AT_KEY))
     tx.meta.set_int(CLOSED_DAY_KEY, max(closing.ordinal, tx.meta.get_int(CLOSED_DAY_KEY)))
     tx.meta.set_int(CLOSED_AT_KEY, closing.closed_ms)
 

@@ -14,6 +14,7 @@ from coopnode.modules.books.tax_dates import DatedQuantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.records import SERVICE
+from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import OrderTotal, TaxCategory, TaxRate, TaxSubtotal, get_tax_rate
@@ -100,6 +101,9 @@ def _iter_document_entries(
         issuing_zone = document.zone
         base = replace(base, party=other.name, party_vat_id=other.vat_id)
         corrections = collective.get_tax_corrections(document, base.order_id)
+        # The seller's file is not checked, and rounding explains at most one minor unit for each order.
+        limit_minor = min(len(document.orders), MAX_ORDER_LINES)
+        corrections = {tax: minor for tax, minor in corrections.items() if abs(minor) <= limit_minor}
     if issued.credited_invoice:
         base = replace(base, type="credit_note", invoice=issued.credited_invoice)
     else:

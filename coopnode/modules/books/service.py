@@ -71,7 +71,7 @@ class ShopBooks:
         yield from iter_saved_entries(self._tx)
         if self._context.coop:
             yield from bills.iter_entries(self._tx, self._context)
-            yield from CoopBooks(self._tx, self._context).iter_member_entries()
+            yield from CoopBooks(self._tx, self._context).iter_member_entries(self.closed.entries)
         for entries in hooks.list_ledger_entries.run_with_disabled(self._tx, self._context):
             yield from entries
 
@@ -113,8 +113,8 @@ class ShopBooks:
             booked = [entry for entry in (*closed, *entries) if entry.currency == order.currency]
             at_home = replace(base, country=self.country)
             entries += adjustments.iter_advances(order, booked, at_home, open_day, self._zone)
-            if day := self._write_offs.get(row.thread_id):
-                entries += adjustments.iter_write_offs(booked, max(day, open_day))
+            if write_off := self._write_offs.get(row.thread_id):
+                entries += adjustments.iter_write_offs(booked, self.closed.get_booking_day(*write_off))
         is_complete = all(entry.day <= self._last_day for entry in entries)
         if self._last_day >= self.closed.open_day:
             self._note_gaps(order, base, {} if is_complete else dates)

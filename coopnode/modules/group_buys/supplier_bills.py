@@ -23,19 +23,20 @@ from coopnode.shop.ledger.saved_entries import load_entries, save_entries
 def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy, request: ReceiveDelivery) -> None:
     """Save or correct the bill for a delivery, and its payment. Raises InvalidInputError for a wrong date."""
     name = _get_name(key, group_buy)
-    today = to_date(context.env.now_ms(), context.config.zone)
+    now_ms = context.env.now_ms()
+    today = to_date(now_ms, context.config.zone)
     before = load_entries(tx, name)
     day = parse_past_day(request.date, today, "date") if request.date or not before else before[0].day
     number = " ".join(request.invoice.split())[:64] or (before[0].number if before else key)
     charges = _build_charges(tx, context, name, group_buy, day, number)
     # A rate that a correction removes stays with nothing charged, so that a closed period gets its correction.
     entries = {entry.id: entry if entry.paid_minor else entry - entry for entry in before}
-    entries |= {entry.id: entry for entry in charges}
+    entries |= {entry.id: replace(entry, sent_ms=before[0].sent_ms if before else now_ms) for entry in charges}
     open_minor = sum(entry.gross_minor - entry.paid_minor for entry in entries.values())
     if request.paid and open_minor:
         payment = _start_entry(name, group_buy, parse_past_day(request.paid, today, "paid"), number)
         payment = replace(payment, id=f"{name} payment {len(entries)}", type="payment", number="")
-        entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer")
+        entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer", sent_ms=now_ms)
     save_entries(tx, name, entries.values())
 
 

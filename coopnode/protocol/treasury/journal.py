@@ -243,6 +243,12 @@ class TreasuryJournal(Struct, frozen=True):
     """Oldest first. Each closes a later month than the one before."""
     keys: Mapping[bytes, tuple[bytes, bytes]] = msgspec.field(default_factory=dict)
     """The author and key of every record, by its ID."""
+    countries: tuple[tuple[int, str], ...] = ()
+    """The time and country of each record of the co-op's legal details, oldest first."""
+
+    def get_country(self, at_ms: int) -> str:
+        """Return the co-op's country as it was recorded at a time, or ""."""
+        return ["", *(country for since_ms, country in self.countries if since_ms <= at_ms)][-1]
 
     @property
     def valid_entries(self) -> list[JournalEntry]:
@@ -312,7 +318,8 @@ def build_journal(
     accruals = {row[3]: msgspec.convert(row[4], FeeAccrual) for row in dated if row[4]["kind"] == ACCRUAL}
     closings = tuple(_iter_closings((row[1], row[2], row[4]) for row in dated if row[4]["kind"] == CLOSING))
     keys = {row[3]: (row[1], row[2]) for row in dated}
-    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices, accruals, closings, keys)
+    countries = tuple((row[0], row[4]["country"]) for row in dated if row[4]["kind"] == ISSUER)
+    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices, accruals, closings, keys, countries)
 
 
 def _iter_closings(rows: Iterable[tuple[bytes, bytes, Mapping[str, Any]]]) -> Iterator[JournalClosing]:

@@ -45,16 +45,16 @@ def get_month_end(month: int) -> date:
     return date(year, number, monthrange(year, number)[1])
 
 
-def apply_closings(entry: LedgerEntry, closings: Iterable[tuple[date, bool]]) -> LedgerEntry:
-    """Move an entry past the periods that were closed without it.
+def apply_closings(day: date, closings: Iterable[tuple[date, bool]]) -> date:
+    """Move an entry's day past the periods that were closed without it.
 
     *closings* has, oldest first, each closing's last day and whether the entry was known when it was made.
     """
     for last_day, was_known in closings:
-        if was_known and entry.day <= last_day:
+        if was_known and day <= last_day:
             break
-        entry = entry.move_to(last_day + ONE_DAY)
-    return entry
+        day = max(day, last_day + ONE_DAY)
+    return day
 
 
 def parse_date_range(text: str, today: date) -> DateRange:

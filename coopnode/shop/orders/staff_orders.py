@@ -228,9 +228,10 @@ def _write_off(mailbox: MessageBox, thread_id: bytes, order: OrderState, request
         raise InvalidInputError("This order is settled through the co-op's monthly statement. Ask the treasurer.")
     if order.balance_due_minor <= 0:
         raise InvalidInputError("Nothing is owed on this order.")
-    today = to_date(mailbox.context.env.now_ms(), mailbox.context.config.zone)
+    now_ms = mailbox.context.env.now_ms()
+    day = parse_past_day(request.date, to_date(now_ms, mailbox.context.config.zone), "date")
     if request.date or not write_offs.is_written_off(mailbox.tx, thread_id, order):
-        write_offs.save_write_off(mailbox.tx, thread_id, parse_past_day(request.date, today, "date"))
+        write_offs.save_write_off(mailbox.tx, thread_id, write_offs.WriteOff(day, now_ms))
     if any(line.unfulfilled for line in order.lines):
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CANCEL, {})
     mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)

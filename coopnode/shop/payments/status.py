@@ -144,7 +144,7 @@ def is_entered_by_seller(order: OrderState) -> bool:
 def is_counter_sale(order: OrderState) -> bool:
     """Return whether a guest has paid in person, and has been given their goods."""
     is_unshipped = (order.shipping_method or {}).get("kind") != ShippingKind.SHIP
-    is_in_person = get_payment_kind(order) is PaymentKind.PICKUP or (is_entered_by_seller(order) and is_unshipped)
+    is_in_person = is_paid_in_person(order) or (is_entered_by_seller(order) and is_unshipped)
     return (
         is_in_person
         and is_guest_party(order.buyer)

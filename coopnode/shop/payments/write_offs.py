@@ -6,7 +6,9 @@ A write-off is no order event: the claim stands, and the debtor is not told.
 from __future__ import annotations
 
 from datetime import date
-from typing import Final
+from typing import Final, NamedTuple
+
+from msgspec import json
 
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
@@ -20,19 +22,28 @@ _PREFIX = "write_off/"
 """Keys in `meta`, followed by the sale's ID in hex."""
 
 
-def save_write_off(tx: Transaction, thread_id: bytes, day: date) -> None:
+class WriteOff(NamedTuple):
+    """The day from which a debt is written off, and when that was entered."""
+
+    day: date
+    recorded_ms: int
+
+
+def save_write_off(tx: Transaction, thread_id: bytes, write_off: WriteOff) -> None:
     """Record that whatever a sale's buyer owes is written off from a day on."""
-    tx.meta.set_int(_PREFIX + thread_id.hex(), day.toordinal())
+    tx.meta.set(_PREFIX + thread_id.hex(), json.encode(write_off))
     tx.post_commit.needs_backup = True
 
 
 def is_written_off(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a sale is written off and still not paid in full."""
     is_owed = bool(order.shipments) and get_payment_status(order) in OPEN_STATUSES
-    return is_owed and bool(tx.meta.get_int(_PREFIX + thread_id.hex()))
+    return is_owed and bool(tx.meta.get(_PREFIX + thread_id.hex()))
 
 
-def load_write_offs(tx: Transaction) -> dict[bytes, date]:
-    """Return the day of each write-off, by the sale's ID."""
+def load_write_offs(tx: Transaction) -> dict[bytes, WriteOff]:
+    """Return the write-offs, by the sale's ID."""
     keys = tx.meta.list_names(_PREFIX)
-    return {bytes.fromhex(key.removeprefix(_PREFIX)): date.fromordinal(tx.meta.get_int(key)) for key in keys}
+    return {
+        bytes.fromhex(key.removeprefix(_PREFIX)): json.decode(tx.meta.get(key) or b"", type=WriteOff) for key in keys
+    }

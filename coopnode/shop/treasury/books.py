@@ -5,8 +5,9 @@ See protocol/spec/treasury.md, section 3.5.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, date
 from functools import cached_property
 from typing import Any
@@ -19,9 +20,11 @@ from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual, JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.invoices.tax_ids import get_vat_country
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import DateRange, apply_closings, get_month_end
@@ -53,6 +56,7 @@ _MEMBER_ACCOUNTS = {
     Account.CAPITAL: Account.SHARE,
 }
 """The member's account for each of the co-op's. What the co-op buys from a member is among their sales already."""
+_MAX_ROUNDING_MINOR = 2
 _FeeKey = tuple[bytes, int, str]
 """(member ID, month, currency)"""
 
@@ -81,13 +85,11 @@ class CoopBooks:
     @cached_property
     def uninvoiced(self) -> list[FeeAccrual]:
         """Each member's sales in each month, and the part of the fee on them that is not invoiced."""
-        fees, sales = self._load_fees()
+        fees, sales = self._fees_and_sales
+        fees = fees.copy()
         for invoice in self.journal.invoices.values():
-            fees[invoice["member"], invoice["month"], invoice["currency"]] -= invoice["amount_minor"]
-        keys = {*fees, *(accrual.key for accrual in self.journal.accruals.values())}
-        # A node that lacks a former member's reports must not take back what was charged for them.
-        known = {*self._context.require_state().current, *(key[0] for key in sales)}
-        return [FeeAccrual(*key, fees[key], sales[key]) for key in sorted(keys) if key[0] in known]
+            fees[_get_fee_key(invoice)] -= invoice["amount_minor"]
+        return [FeeAccrual(*key, fees[key], sales[key]) for key in sorted(fees)]
 
     def sum_sales(self, period: DateRange, currency: str) -> int:
         """Return the members' sales in a period. Those reported after its closing count in the next."""
@@ -107,42 +109,77 @@ class CoopBooks:
             {"kind": journal.CLOSING, "month": month, "seen": [list(row) for row in last_keys.items()]},
         ]
 
-    def iter_member_entries(self) -> Iterator[LedgerEntry]:
-        """Yield the other side of all that concerns this member, for their own books and closings."""
-        member_id = self._context.member_id
-        accrued = (self._build_accrual(accrual) for accrual in self.uninvoiced if accrual.member == member_id)
-        for entry in (*(entry for _, entry in self._iter_recorded()), *accrued):
-            if entry.order_id == member_id.hex() and entry.account in _MEMBER_ACCOUNTS:
+    def iter_member_entries(self, closed: Iterable[LedgerEntry] = ()) -> Iterator[LedgerEntry]:
+        """Yield the other side of all that concerns this member, for their own books and closings.
+
+        Those of their *closed* entries whose record is gone from the journal are yielded with nothing charged or paid.
+        """
+        state = self._context.require_state()
+        prefix = f"{self._context.require_coop().coop_id.hex()[:8]} "
+        ids = set()
+        for entry in (*(entry for _, entry in self._iter_recorded()), *self._iter_own_accruals()):
+            if entry.order_id == self._context.member_id.hex() and entry.account in _MEMBER_ACCOUNTS:
+                ids.add(prefix + entry.id)
                 yield replace(
                     entry,
-                    id=f"{self._context.require_coop().coop_id.hex()[:8]} {entry.id}",
+                    id=prefix + entry.id,
                     account=_MEMBER_ACCOUNTS[entry.account],
                     party_account=Account.COOP,
-                    party=self.journal.issuer.get("name") or self._context.require_state().name,
+                    party=self.journal.issuer.get("name") or state.name,
                     party_vat_id=self.journal.issuer.get("vat_id", ""),
                     payment_method=entry.payment_method and "transfer",
                     is_purchase=True,
                 )
+        if state.is_member(self._context.member_id):  # A former member no longer gets the journal.
+            yield from (entry - entry for entry in closed if entry.id.startswith(prefix) and entry.id not in ids)
+
+    def _iter_own_accruals(self) -> Iterator[LedgerEntry]:
+        """Yield each whole fee, and what each invoice takes off it, which a restored closing may not have known."""
+        for key, fee_minor in self._fees_and_sales[0].items():
+            if key[0] == self._context.member_id:
+                yield self._build_accrual(FeeAccrual(*key, fee_minor, 0))
+        for invoice in self.journal.invoices.values():
+            accrual = FeeAccrual(*_get_fee_key(invoice), -invoice["amount_minor"], 0)
+            yield replace(self._build_accrual(accrual), sent_ms=invoice["at_ms"])
+
+    @cached_property
+    def _fees_and_sales(self) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
+        fees, sales = self._load_fees()
+        known = {*self._context.require_state().current, *(key[0] for key in sales)}
+        # If this node lacks a former member's reports, what was charged by the last closing stands.
+        for accrual in self.journal.accruals.values():
+            is_lacking = accrual.member not in known
+            fees[accrual.key] += accrual.fee_minor if is_lacking else 0
+            sales[accrual.key] += accrual.sales_minor if is_lacking else 0
+        accrued = set(fees)
+        for record_id, invoice in self.journal.invoices.items():
+            is_covered = any(row.covers(*self.journal.keys[record_id]) for row in self.journal.closings[-1:])
+            if invoice["member"] not in known and (is_covered or _get_fee_key(invoice) not in accrued):
+                fees[_get_fee_key(invoice)] += invoice["amount_minor"]
+        return fees, sales
 
     def _apply_closings(self, record_id: bytes, entry: LedgerEntry) -> LedgerEntry:
         key = self.journal.keys.get(record_id)
         closings = ((get_month_end(row.month), key is not None and row.covers(*key)) for row in self.journal.closings)
-        return apply_closings(entry, closings)
+        return entry.move_to(apply_closings(entry.day, closings))
 
     def _load_fees(self) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
         """Return the fees as the monthly statements have them, and the sales."""
         tx = self._tx
         context = self._context
         trades = TradeSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id).apply_audits()
-        until_now = AccountingPeriod(0, to_month(context.env.now_ms()))
+        # A member can report any month, and any text as a currency.
+        year_before_founding = to_month(context.require_coop().genesis.time_ms) - 100
+        until_now = AccountingPeriod(year_before_founding, to_month(context.env.now_ms()))
         has_clawbacks = bool(reports.compute_clawback_fees(tx, context, trades, until_now))
         fees = Counter[_FeeKey]()
         sales = Counter[_FeeKey]()
         for month in trades.list_months(until_now):
             period = AccountingPeriod(month, month)
             for (member_id, currency), totals in trades.reconcile(period).totals.items():
-                fees[member_id, month, currency] = totals.fee_minor
-                sales[member_id, month, currency] = totals.sold_minor
+                if re.fullmatch("[A-Z]{3}", currency):
+                    fees[member_id, month, currency] = totals.fee_minor
+                    sales[member_id, month, currency] = totals.sold_minor
             if has_clawbacks:
                 for (member_id, currency), minor in reports.compute_clawback_fees(tx, context, trades, period).items():
                     fees[member_id, month, currency] += minor
@@ -185,14 +222,19 @@ class CoopBooks:
     def _build_invoice(self, record_id: bytes, invoice: Mapping[str, Any]) -> LedgerEntry:
         day = to_date(invoice["at_ms"], UTC)
         entry = self._start_entry(record_id.hex(), "", invoice["member"], day, invoice["currency"])
-        entry = replace(entry, sent_ms=invoice["at_ms"], country=self.journal.issuer.get("country", ""))
+        entry = replace(entry, sent_ms=invoice["at_ms"], country=self.journal.get_country(invoice["at_ms"]))
+        if invoice["tax_category"] == TaxCategory.REVERSE_CHARGE:
+            vat_id = str(invoice.get("vat_id", ""))  # Release 0.3 did not record it.
+            country = get_vat_country(vat_id) or ""
+            entry = replace(entry, party_vat_id=vat_id, country=country, is_foreign=country != entry.country)
         return add_bill(entry, invoice["month"], invoice)
 
     def _build_payment(self, payment: JournalEntry) -> LedgerEntry:
         day = to_date(payment.at_ms, UTC)
+        stamp = self.journal.keys[payment.entry_id][1][:13]  # when it was entered
         entry = replace(
             self._start_entry(payment.entry_id.hex(), payment.kind.value, payment.member_id, day, payment.currency),
-            sent_ms=payment.at_ms,
+            sent_ms=int(stamp) if stamp.isdigit() else payment.at_ms,
             account=_ACCOUNTS[payment.kind],
             party=reports.get_payee(payment, self._catalog),
             description=payment.record.get("description", format_month(payment.month) if payment.month else ""),
@@ -207,7 +249,7 @@ class CoopBooks:
         elif payment.kind not in journal.FEE_KINDS or payment.member_id is None:
             # Nothing was due before, so the payment is its own charge.
             entry = replace(entry, net_minor=payment.amount_minor - payment.tax_minor, tax_minor=payment.tax_minor)
-            entry = replace(entry, country=self.journal.issuer.get("country", ""))
+            entry = replace(entry, country=self.journal.get_country(payment.at_ms))
         if payment.kind is JournalEntryKind.EXPENSE:
             return replace(entry, is_purchase=True, deducts_tax=True)
         return entry if payment.kind in journal.INCOME_KINDS else -entry
@@ -231,6 +273,13 @@ class CoopBooks:
 
 def add_bill(entry: LedgerEntry, month: int, bill: Mapping[str, Any]) -> LedgerEntry:
     """Complete the entry of a document for a month's fee or commission, given its `bills.FIELDS`."""
+    rate = TaxRate(TaxCategory.STANDARD, bill["tax_bp"])
+    net_minor = round(rate.to_net(bill["amount_minor"]))
+    tax_minor = bill["amount_minor"] - net_minor
+    # Nothing has checked that the issuer's figures fit together.
+    if max(abs(bill["net_minor"] - net_minor), abs(bill["tax_minor"] - tax_minor)) <= _MAX_ROUNDING_MINOR:
+        net_minor = bill["net_minor"]
+        tax_minor = bill["tax_minor"]
     return replace(
         entry,
         type="credit_note" if bill["credits"] else "invoice",
@@ -239,10 +288,14 @@ def add_bill(entry: LedgerEntry, month: int, bill: Mapping[str, Any]) -> LedgerE
         invoice=bill["credits"] or bill["number"],
         tax_category=bill["tax_category"],
         tax_percent=format_tax_rate(bill["tax_bp"]),
-        net_minor=bill["net_minor"],
-        tax_minor=bill["tax_minor"],
-        rounding_minor=bill["amount_minor"] - bill["net_minor"] - bill["tax_minor"],
+        net_minor=net_minor,
+        tax_minor=tax_minor,
+        rounding_minor=bill["amount_minor"] - net_minor - tax_minor,
     )
+
+
+def _get_fee_key(invoice: Mapping[str, Any]) -> _FeeKey:
+    return invoice["member"], invoice["month"], invoice["currency"]
 
 
 def _reverse(entry: LedgerEntry, payment_id: bytes, reversal: journal.JournalReversal) -> LedgerEntry:

@@ -71,12 +71,18 @@ class PayoutCheck:
             remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
         return max(0, remaining_minor)
 
+    def _sum_tax(self, currency: str) -> int:
+        """Return the tax that the co-op has taken in, less what it has paid to suppliers."""
+        tax_minor = sum(int(row["tax_minor"]) for row in self._invoices if row["currency"] == currency)
+        for entry in self._entries:
+            if entry.currency == currency and _get_claim(entry)[2] != _TAX_OFFICE:
+                tax_minor += entry.tax_minor if entry.kind in journal.INCOME_KINDS else -entry.tax_minor
+        return tax_minor
+
     def _get_due_minor(self, claim: _Claim) -> int:
         kind, currency, subject, period = claim
         if subject == _TAX_OFFICE:
-            income = (row for row in self._entries if row.kind in journal.INCOME_KINDS and row.currency == currency)
-            invoiced_minor = sum(int(row["tax_minor"]) for row in self._invoices if row["currency"] == currency)
-            return invoiced_minor + sum(row.tax_minor for row in income)
+            return self._sum_tax(currency)
         if kind is journal.JournalEntryKind.EXPENSE:
             return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
         if kind is journal.JournalEntryKind.PATRONAGE_REFUND:

@@ -90,3 +90,13 @@ def test_tax_is_no_part_of_the_surplus() -> None:
 def test_invalid_journal_entry_is_rejected(changes: dict[str, Any]) -> None:
     with raises_rejection(RejectionReason.OUT_OF_RANGE):
         make_journal_entry(**{"kind": "fee", **changes})
+
+
+def test_new_country_does_not_apply_to_the_past() -> None:
+    details = dict.fromkeys(journal.ISSUER_FIELDS, "") | {"kind": "issuer"}
+    rows = [
+        (b"t", code.encode(), encode({**details, "country": code, "at_ms": at_ms}))
+        for code, at_ms in (("DE", 2), ("AT", 4))
+    ]
+    built = journal.build_journal(rows, {b"t": [(0, 9)]})
+    assert list(map(built.get_country, (1, 3, 4))) == ["", "DE", "AT"]
