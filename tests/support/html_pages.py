@@ -77,7 +77,9 @@ def parse_page(response: HttpResponse, status: int = 200) -> HtmlPage:
         [element for element in page.tags if element[0] == "script"], page.scripts, strict=True
     ):
         if "src" in script_attributes:
-            assert re.match(r"/static/(page|admin|cart|checkout|list|passkeys)\.js\?v=", script_attributes["src"] or "")
+            assert re.match(
+                r"/static/(page|admin|cart|checkout|chooser|list|passkeys)\.js\?v=", script_attributes["src"] or ""
+            )
             assert "script-src 'self'" in response.headers["Content-Security-Policy"]
         else:
             assert script_attributes == {"type": "application/ld+json"}

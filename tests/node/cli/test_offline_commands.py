@@ -59,12 +59,21 @@ def test_commands_that_need_a_coop_say_so(member: NodeCli) -> None:
     assert member.invoke("status").exit_code == 0
 
 
-@pytest.mark.parametrize("quantity", ["many", "-- -3", "1.250", "1e9", "99999999999999999999", ""])
+@pytest.mark.parametrize("quantity", ["many", "+-3", "1.250", "1e9", "99999999999999999999", ""])
 def test_invalid_quantities_are_rejected(member: NodeCli, quantity: str) -> None:
     member.init_node()
     member.add_products()
-    assert "Enter a number" in member.run_failing("stock", "set", "A1", "--", quantity.removeprefix("-- "))
+    assert "as a number" in member.run_failing("stock", "set", "A1", quantity)
     assert member.run_json("stock", "list")["listings"][0]["quantity"] == "12"
+
+
+def test_signed_quantities_add_and_subtract(member: NodeCli) -> None:
+    member.init_node()
+    member.add_products()
+    assert "A1: 17 (was 12)" in member.invoke("stock", "set", "A1", "+5").output
+    assert "A1: 15 (was 17)" in member.invoke("stock", "set", "A1", "-2", "--reason", "waste").output
+    assert "Only 15" in member.run_failing("stock", "set", "A1", "-16")
+    assert "waste" in member.invoke("stock", "history", "A1").output
 
 
 def test_stock_add_parses_values_like_an_import(member: NodeCli) -> None:
