@@ -94,6 +94,7 @@ class ProxyNetwork:
         self._rng = random.Random(seed)
         self._partitions: list[tuple[frozenset[str], frozenset[str], PartitionMode]] = []
         self._names_by_pid: dict[int, str] = {}
+        self._socket_owners: dict[str, int] = {}
         self._ports: dict[str, int] = {}
         self._connections: set[_ProxiedConnection] = set()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -208,7 +209,9 @@ class ProxyNetwork:
     ) -> None:
         ports = writer.get_extra_info("peername")[1], writer.get_extra_info("sockname")[1]
         connection = _ProxiedConnection(
-            lambda: self._names_by_pid.get(find_connection_owner(*ports, self._names_by_pid) or 0), name, [writer]
+            lambda: self._names_by_pid.get(find_connection_owner(*ports, self._names_by_pid, self._socket_owners) or 0),
+            name,
+            [writer],
         )
         self._connections.add(connection)
         try:
@@ -308,19 +311,22 @@ def _packet_offsets(data: bytes) -> range:
 # Caller identification
 
 
-def find_connection_owner(port: int, to_port: int, pids: Iterable[int]) -> int | None:
+def find_connection_owner(port: int, to_port: int, pids: Iterable[int], owners: dict[str, int]) -> int | None:
     """Return which of `pids` owns the TCP connection from `port` to `to_port`. Linux only (reads /proc).
 
     Both ports are needed because connections to different destinations can share a source port.
+    *owners* caches the owner of every socket seen, since a partition asks about all connections at once.
     """
     pattern = rf":{port:04X} \w+:{to_port:04X}(?: +\S+){{6}} +([1-9]\d*)"
     inode = re.search(pattern, Path("/proc/net/tcp").read_text("ascii"))
     if inode is None:
         return None
+    name = f"socket:[{inode[1]}]"
     for pid in pids:
+        if name in owners:
+            break
         with suppress(OSError):  # The process exited or a descriptor was just closed.
             for entry in list(Path(f"/proc/{pid}/fd").iterdir()):
                 with suppress(OSError):
-                    if str(entry.readlink()) == f"socket:[{inode[1]}]":
-                        return pid
-    return None
+                    owners[str(entry.readlink())] = pid
+    return owners.get(name)
