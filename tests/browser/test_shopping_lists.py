@@ -26,8 +26,8 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 async def plan_route(page: Page, shop: RunningNode) -> None:
     """Navigate from the home page to a plan, changing the selected flour on the way."""
-    await page.goto(shop.url)
-    await page.get_by_role("link", name="Shopping list").click()
+    await page.goto(f"{shop.url}/market")
+    await page.get_by_role("link", name="Shop from a list").click()
     await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
     await page.get_by_role("button", name="Find products").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 3 items found")

@@ -63,7 +63,9 @@ async def get_time_zone(node: NodeRuntime) -> tzinfo:
         place = reader.get_member(node.context.member_id, include_hidden=True)["profile"].get("place")
         return (place and opening_hours.get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))) or UTC
 
-    return find_zone(node.context.config.time_zone) or await node.read(lambda tx: look_up(node.open_catalog(tx)))
+    if zone := find_zone(node.context.config.time_zone):
+        return zone
+    return await node.read(lambda tx: look_up(node.open_catalog(tx)))
 
 
 def get_today(node: NodeRuntime, zone: tzinfo) -> date:
