@@ -183,10 +183,10 @@ def test_connection_to_stopped_node_is_reset(network: ProxyNetwork) -> None:
 def test_connection_owner_is_found_by_ports() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as client:
         ports = client.getsockname()[1], listener.getsockname()[1]
-        assert find_connection_owner(*ports, [1, os.getpid()]) == os.getpid()
-        assert find_connection_owner(*ports, []) is None
-        assert find_connection_owner(ports[0], ports[0], [os.getpid()]) is None
-    assert find_connection_owner(*ports, [os.getpid()]) is None
+        assert find_connection_owner(*ports, [1, os.getpid()], {}) == os.getpid()
+        assert find_connection_owner(*ports, [], {}) is None
+        assert find_connection_owner(ports[0], ports[0], [os.getpid()], {}) is None
+    assert find_connection_owner(*ports, [os.getpid()], {}) is None
 
 
 def test_partition_rejects_unidentified_callers(network: ProxyNetwork, echo: EchoServer) -> None:
