@@ -84,6 +84,13 @@ async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnviron
     market.send_event("anna", market.buy(("flour", 2)), "accept")
     async with serve_member(market.net) as shop:
         await log_in_seller(page, shop)
-        for name, path in (("list", ""), ("order", f"/{order}"), ("picking", "/pick-list"), ("replies", "/replies")):
+        for name, path in (
+            ("list", ""),
+            ("order", f"/{order}"),
+            ("picking", "/pick-list"),
+            ("replies", "/replies"),
+            ("deliveries", "/delivery-list"),
+            ("step", "/bulk/move"),
+        ):
             await page.goto(f"{shop.url}/admin/orders{path}")
             await check_page(page, f"order-admin-{name}")

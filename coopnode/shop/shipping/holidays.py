@@ -16,7 +16,7 @@ HOLIDAY_KIND = "holiday"
 """The record's kind, and its key."""
 MAX_MESSAGE_CHARS = 200
 NOTICE_MS = 14 * DAY_MS
-_ARRANGED_FIELDS = frozenset({"group_buy", "offer", "rfq"})
+_ARRANGED_FIELDS = frozenset({"group_buy", "for_group_buy", "offer", "rfq"})
 """Fields of the quote requests that a person has agreed to, or will answer."""
 _Timestamp = Annotated[int, msgspec.Meta(ge=0, le=2**48)]
 

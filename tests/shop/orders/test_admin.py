@@ -247,6 +247,7 @@ async def test_bulk_action_on_all_pages_names_its_orders_first(anna: AdminSessio
     assert set(orders) & set(page.attribute_values("input", "value")) == {orders[1]}
     refused = await anna.post_form(path, order=orders[1], confirmed="1", new_date="2020-01-01", text="Snow")
     assert (refused.status, 'id="new_date-error"' in refused.text, "Snow" in refused.text) == (400, True, True)
+    assert (await anna.get(f"{ORDERS}?sku=Flour+1+kg")).headers["Location"] == f"{ORDERS}?sku=flour"
     for printout in ("labels", "packing-slips", "delivery-list"):
         redirect = await anna.post_form(f"{ORDERS}/bulk/print", order=orders[1], printout=printout)
         assert "Mill Lane 3" in parse_page(await anna.get(redirect.headers["Location"])).text

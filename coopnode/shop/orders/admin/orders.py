@@ -12,12 +12,14 @@ from collections.abc import Iterator
 
 from aiohttp import web
 from msgspec.structs import replace
+from yarl import URL
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input
 from coopnode.common.schemas import Json
+from coopnode.node.inventory.lookup import resolve_sku
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
 from coopnode.protocol.decimals import encode_decimal
@@ -69,6 +71,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List orders. Takes the order query and `page`."""
         filters = await _parse_filters(admin, request)
         page = lists.parse_page(request)
+        if filters.sku:  # Without JavaScript, the chooser sends the name or barcode as it was typed.
+            sku = await admin.node.read(resolve_sku, admin.node.context, filters.sku)
+            if sku.strip() != filters.sku:
+                return see_other(str(URL(PATH).with_query(request.query).update_query(sku=sku)))
         form = read_parameters(request.query)
         offset = (page - 1) * lists.PAGE_SIZE
         max_total = offset + MAX_COUNTED_ORDERS
