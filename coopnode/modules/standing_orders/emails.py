@@ -86,6 +86,9 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
     if standing.get_latest_due_date(context.env.now_ms()) != standing.next_date:
         yield _("This site was offline and missed earlier dates, which will not be ordered.")
     for part in view.parts:
+        if part.holiday:
+            yield part.holiday.describe(part.member_name).translate()
+            continue
         agreed, current = (
             total and format_money(total.minor, total.currency) for total in (part.agreed_total, part.current_total)
         )

@@ -13,6 +13,7 @@ from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.shipping.holidays import ShopHoliday
 
 INTERVALS_WEEKS = (1, 2, 3, 4, 6, 8, 12)
 
@@ -35,6 +36,8 @@ class StandingPartView(Struct, kw_only=True):
     is_route: bool
     """Whether this is the consolidated delivery of the other parts."""
     shipping_method: str
+    holiday: ShopHoliday | None
+    """Set if the seller is closed on the next date, so that nothing is ordered from them."""
     delivery_date: str
     """The day that the next order will ask for; empty if the method has no fixed days."""
     is_day_available: bool

@@ -40,6 +40,7 @@ from coopnode.shop.buyers import order_history
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.buyer_automation import MEMBER_SEAT
 
 MAX_STANDING_ORDERS_PER_RUN = 100
@@ -107,8 +108,10 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     is_due = 0 < standing.order_at_ms <= now_ms
     while standing.next_date <= latest:
         if (was_sent := _was_sent(tx, context, standing)) or (is_due and standing.next_date == latest):
-            _order(tx, context, standing, was_sent=was_sent)
-            standing.advance(Outcome.ORDERED)
+            drafts = _list_open_drafts(tx, context, standing)
+            if drafts:
+                _order(tx, context, standing, drafts, was_sent=was_sent)
+            standing.advance(Outcome.ORDERED if drafts or was_sent else Outcome.SKIPPED)
         elif is_due:
             standing.advance(Outcome.MISSED)
         else:
@@ -209,13 +212,22 @@ def _prepare_draft(
     return replace(draft, price_limit=limit, delivery_date=day, thread_subject=subject)
 
 
-def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> None:
+def _list_open_drafts(tx: Transaction, context: NodeContext, standing: StandingOrder) -> list[SellerOrderDraft]:
+    """Leave out the sellers who are on holiday, so that it does not pause their regular customers' orders for good."""
+    drafts = [draft for draft in standing.drafts if not SellerTerms(tx, context, draft.seller).is_on_holiday]
+    is_route_broken = drafts != standing.drafts and any(draft.stops for draft in standing.drafts)
+    return [] if is_route_broken else drafts
+
+
+def _order(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, parts: list[SellerOrderDraft], *, was_sent: bool
+) -> None:
     """Check out for the next date. With *was_sent*, this only files the returned orders in the account again."""
     token = checkout.generate_access_token(context.env)  # not derived, or an old disk would open later orders
     owner = standing.owner
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
         models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
-    drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in standing.drafts)
+    drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in parts)
     customer = msgspec.to_builtins(standing.customer)
     fields = standing.request_fields
     if owner == MEMBER:

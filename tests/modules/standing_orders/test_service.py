@@ -40,6 +40,7 @@ from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.shipping.rpc_schemas import SetHoliday
 from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.shop.shipping.schedules import set_days, set_time
 from tests.support.companies import get_user
@@ -395,3 +396,13 @@ def test_it_keeps_the_module_and_the_account_until_it_is_paused(site: Site, monk
     assert list_obligations(home, "standing_orders") == []
     site.company.call(lambda tx, _: tx.modules.disable(get_modules()["standing_orders"]))
     assert site.company.act(purge) == 0
+
+
+def test_sellers_holiday_skips_a_date_without_pausing(site: Site) -> None:
+    site.start_as_consumer()
+    site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-27", last_day="2027-03-31")
+    ((_recipient, _subject, text),) = site.run_at("2027-03-28 12:00Z")
+    assert "is closed from Sat, 27 Mar 2027" in text
+    for moment in ("2027-03-29 14:00Z", "2027-04-04 12:00Z", "2027-04-05 14:00Z"):
+        site.run_at(moment)
+    assert [day for _status, _total, day in site.list_sales()] == ["2027-03-23", "2027-04-06"]
