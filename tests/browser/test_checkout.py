@@ -46,7 +46,7 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     page = await context.new_page()
     await fill_cart(page, mill)
     await check_out(page)
-    await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
+    await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(3)
     (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
     assert (order_row["total"]["minor"], order_row["customer_name"], order_row["for_guest"]) == (534, "Gil Guest", True)
     await corner.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS, exemption_reason="Small business")
@@ -125,7 +125,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await page.get_by_label("Country").first.select_option("CH")
     await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
-    await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
+    await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(2)
     await expect(page.get_by_text("The seller is currently offline")).to_be_visible()
     await expect(
         page.get_by_text("This order will be placed automatically once all other sellers have confirmed.")
@@ -138,7 +138,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     fields = {"status": "ready", "lines": [[0, 1]]}
     await hardware.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
     await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
-    await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
+    await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(3)
     await expect(page.get_by_text("partly fulfilled", exact=True)).to_be_visible()  # one of the two boxes
     await context.close()
 

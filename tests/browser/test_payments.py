@@ -106,6 +106,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(cash.get_by_text("Pay at pickup")).to_be_visible()
     await expect(transfer.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
     await expect(transfer.get_by_text(re.compile(r"^RF\d\d( \w{4}){3}$"))).to_be_visible()
+    await expect(transfer.get_by_role("link", name="↗")).to_have_attribute("href", hardware.url)
     await expect(transfer.locator("figure svg")).to_be_visible()
     await expect(transfer.get_by_text("The shop also emails you")).to_be_visible()
     await expect(card.get_by_text("This shop sends no email")).to_be_visible()

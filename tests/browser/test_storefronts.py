@@ -92,7 +92,7 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     await guest.goto(f"{corner.url}/cart/checkout")
     await guest.get_by_label("Name").fill("Gil Guest")
     await guest.get_by_role("button", name="Order with obligation to pay").click()
-    await expect(guest.get_by_text("accepted", exact=True)).to_have_count(2)
+    await expect(guest.locator(".order").get_by_text("accepted", exact=True)).to_have_count(2)
 
     # Each seller owes the commission that the storefront expects.
     rows = (await corner.perform(rpc(ListCommissions)))["earned"]

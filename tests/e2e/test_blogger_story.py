@@ -124,7 +124,7 @@ async def buy_from_blog(reader: Page, port: int) -> Page:
         await shop.locator(f"[name={name}]").fill(value)
     await shop.get_by_role("button", name="Order with obligation to pay").click()
     await expect(shop).to_have_title("Your orders – Bread School")
-    await reload_until(shop, shop.get_by_text("accepted", exact=True).nth(3))
+    await reload_until(shop, shop.locator(".order").get_by_text("accepted", exact=True).nth(3))
     return shop
 
 
@@ -172,7 +172,7 @@ async def test_hosted_blogger_earns_commission_through_embeds(
     await reload_until(pages[mill], pages[mill].get_by_text("ready for pickup", exact=True).nth(2))
     await press(pages[mill], "Mark as shipped")
     received = order_page.get_by_role("button", name="Mark as received")
-    await reload_until(order_page, order_page.get_by_text("shipped", exact=True))
+    await reload_until(order_page, order_page.locator(".order").get_by_text("shipped", exact=True))
     while await received.count():
         async with order_page.expect_navigation():
             await received.last.click()

@@ -31,7 +31,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
     await page.goto(f"{url}/cart/checkout")
     await page.get_by_label("Name").fill("Gil Guest")
     await page.get_by_role("button", name="Order with obligation to pay").click()
-    await expect(page.get_by_text("accepted", exact=True)).to_have_count(len(titles))
+    await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(len(titles))
 
 
 def list_sales(seller: ShopProcess) -> list[Any]:

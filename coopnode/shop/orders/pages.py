@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
 from aiohttp import web
@@ -40,6 +41,7 @@ from coopnode.shop.orders.tables.orders import GUEST_SIDE
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.payments.transfer_download import respond_with_transfer_file
+from coopnode.shop.products.home_sites import get_home_site
 from coopnode.shop.products.pages.catalog import find_alternatives
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth, read_form
@@ -93,6 +95,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 or checkout.find_referral(tx, node.context, access_token),
                 "unavailable_lines": {order.id: _get_unavailable_lines(order) for order in orders},
                 "alternatives": find_alternatives(services.search, tx, catalog, unavailable),
+                "find_seller_site": partial(find_seller_site, tx, catalog),
                 "page_path": f"/order/{access_token}",
                 "is_pending": any(map(_is_pending, orders)),
                 "just_paid": request.query.get("paid", ""),
@@ -105,6 +108,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             }
 
         return mark_private(await render_page(node, request, template, build, status=400 if error_message else 200))
+
+    def find_seller_site(tx: Transaction, catalog: CatalogReader, member: str) -> str:
+        """Return the URL of the site that another seller runs, where a buyer can check who they pay; "" if none."""
+        site = get_home_site(tx, node, catalog, bytes.fromhex(member))
+        return site.url if site.operator == member != node.context.member_id.hex() else ""
 
     async def return_from_provider(request: web.Request) -> web.Response:
         """Take a buyer who comes back from a payment provider to their payment page.
