@@ -111,5 +111,5 @@ async def fill_cart(page: Page, shop: RunningNode) -> None:
 async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> None:
     """Refresh the order page until *text* appears *times* times."""
     async with asyncio.timeout(30):
-        while await page.get_by_text(text).count() != times:
+        while await page.locator(".order").get_by_text(text).count() != times:
             await page.get_by_role("link", name="Refresh").click()

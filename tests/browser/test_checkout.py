@@ -139,7 +139,9 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await hardware.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
     await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
     await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(3)
-    await expect(page.get_by_text("partly fulfilled", exact=True)).to_be_visible()  # one of the two boxes
+    await expect(
+        page.locator(".order").get_by_text("partly fulfilled", exact=True)
+    ).to_be_visible()  # one of the two boxes
     await context.close()
 
 
