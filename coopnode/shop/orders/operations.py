@@ -14,6 +14,7 @@ from coopnode.common.i18n import _
 from coopnode.common.inputs import parse_date
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import destinations
@@ -178,6 +179,19 @@ def select_sales(
 def _check_count(count: int, limit: int) -> None:
     if count > limit:
         raise InvalidInputError("More than {limit} orders match. Choose a day, a method or a place.", limit=limit)
+
+
+def get_sales_summary(tx: Transaction, context: NodeContext, request: schemas.GetSalesSummary) -> schemas.SalesSummary:
+    """Count the open orders, and sum the sales of each period by currency."""
+    orders = tx.table(OrderTable)
+
+    def sum_since(since_ms: int) -> list[schemas.SalesTotal]:
+        rows = sorted(orders.sum_sales([since_ms, context.env.now_ms() + 1]), key=lambda row: row.currency)
+        return [
+            schemas.SalesTotal(row.order_count, PriceSchema.from_minor(row.total_minor, row.currency)) for row in rows
+        ]
+
+    return schemas.SalesSummary(orders.count_open_sales(), list(map(sum_since, request.since_ms)))
 
 
 def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) -> schemas.OrderView:
@@ -504,6 +518,7 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
 
 OPERATIONS = (
     query(schemas.ListOrders, list_orders),
+    query(schemas.GetSalesSummary, get_sales_summary),
     query(schemas.GetOrder, get_order),
     mutation(schemas.BuyItems, buy_items),
     mutation(schemas.SubmitOrderAction, submit_order_action),

@@ -438,6 +438,29 @@ class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):
     remove: tuple[RemovableDetail, ...] = ()
 
 
+class SalesTotal(Struct):
+    """The number of orders and their total, including tax and shipping, in one currency."""
+
+    order_count: int
+    total: PriceSchema
+
+
+class SalesSummary(Struct):
+    """Open orders and recent sales. Rejected and canceled orders do not count, and refunds are not deducted."""
+
+    open_count: int
+    periods: list[list[SalesTotal]]
+    """For each requested period, the sales in each currency that has any."""
+
+
+class GetSalesSummary(RpcRequest[SalesSummary], tag="order.summary"):
+    """Sum the sales of several periods that end now."""
+
+    permission = Permission.ORDERS_READ
+    since_ms: list[int]
+    """The start of each period, latest first."""
+
+
 class GetOrder(RpcRequest[OrderView], tag="order.show"):
     """Show an order with its lines, shipments and history."""
 
