@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coopnode.protocol.errors import RejectionReason
 from tests.e2e.shop_process import ShopProcess, count_yes_no, get_proposal_state, wait_for_sync, wait_until
 
 
@@ -13,10 +14,9 @@ def assert_no_misbehavior(shops: list[ShopProcess]) -> None:
     """Assert that no node has rejected a peer's data or detected equivocation."""
     for shop in shops:
         status = shop.rpc("status")
-        assert (status["rejected_items"], status["equivocations"]) == ({}, 0), (
-            shop.home.name,
-            status["rejected_items"],
-        )
+        # A connection that a partition silences for long enough times out, which is counted with the rejections.
+        reasons = status["rejected_items"].keys() - {RejectionReason.TIMED_OUT.value}
+        assert (reasons, status["equivocations"]) == (set(), 0), (shop.home.name, reasons)
 
 
 def count_votes(shop: ShopProcess, proposal: str) -> list[int]:

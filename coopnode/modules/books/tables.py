@@ -12,22 +12,24 @@ from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import build_upsert
 from coopnode.shop.ledger.entries import LedgerEntry
 
-_TABLES = _SALES, _OTHERS = "book_entries", "book_other_entries"
+_TABLES = "book_entries", "book_other_entries"
 _DECODER = json.Decoder(LedgerEntry)
-EncodedEntries = dict[str, list[tuple[str, str, str, bytes]]]
-"""Rows by table."""
+_Rows = list[tuple[str, str, str, bytes]]
+EncodedEntries = tuple[_Rows, _Rows]
+"""The rows for each of the two tables."""
 
 
 def encode_entries(entries: Iterable[LedgerEntry], stored: Iterable[LedgerEntry]) -> EncodedEntries:
     """Return the rows for new entries, given those that are stored."""
     counts = Counter(entry.id for entry in stored)
-    rows: EncodedEntries = {table: [] for table in _TABLES}
+    sales: _Rows = []
+    others: _Rows = []
     for entry in entries:
         key = f"{entry.id} #{counts[entry.id]:04}" if counts[entry.id] else entry.id
         counts[entry.id] += 1
         row = key, str(entry.day), entry.party, json.encode(replace(entry, party=""))
-        rows[_SALES if entry.is_sale else _OTHERS].append(row)
-    return rows
+        (sales if entry.is_sale else others).append(row)
+    return sales, others
 
 
 class BookTable(FeatureTable):
@@ -35,7 +37,7 @@ class BookTable(FeatureTable):
 
     def add(self, entries: EncodedEntries, event_counts: Mapping[bytes, int]) -> None:
         """Store entries, and the event counts of the orders that have no others."""
-        for table, rows in entries.items():
+        for table, rows in zip(_TABLES, entries, strict=True):
             self._execute_many(f"INSERT INTO {table} (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
         self._execute_many(
             build_upsert("book_orders", key=("thread",), columns=("event_count",)), list(event_counts.items())

@@ -263,6 +263,8 @@ class _Scenario:
             self.env.post.execute("anna", rpc(SubmitOrderAction), order=order, action="shipment", ship_unpaid=True)
         if rng.random() < 0.3 and view["total"]["minor"] > 1:
             amount_minor = rng.choice((view["total"]["minor"], view["total"]["minor"] // 2))
+            if view["shipping_method"]["kind"] == "pickup":  # Paid in full, it would get its document by itself.
+                amount_minor = view["total"]["minor"] // 2
             self.env.send_event("anna", order, "confirm_payment", amount_minor=amount_minor)
         if len(goods) > 1 and rng.random() < 0.2:
             self._issue(order, lines=[[goods[0]["line"], encode_decimal(goods[0]["quantity"])]])

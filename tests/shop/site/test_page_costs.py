@@ -309,4 +309,5 @@ async def test_only_a_shop_with_visitors_warms_up(
             shop.context.data_dir.templates.mkdir()
         await warm_up.warm_up_pages(node.node)
     assert len(costs) == len(warm_up.PATHS) * has_shown_pages
-    assert any(cost.statements for cost in costs) == has_shown_pages
+    # Without a session, the cart and the admin have nothing to read.
+    assert all(cost.statements for cost in costs[:2])
