@@ -88,6 +88,7 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> ContainerRecipe:
         assert instruction == "RUN"
         # Keep pip's settings, which point to this machine's package index.
         variables = {name: value for name, value in os.environ.items() if not name.startswith(("COOPNODE_", "PYTHON"))}
+        variables["PIP_COMPILE"] = "0"  # Most modules are never imported here.
         result = subprocess.run(
             ["sh", "-c", recipe.remap_paths(arguments)],
             env=variables | {"PATH": f"{python}:{os.environ['PATH']}"},
@@ -154,7 +155,8 @@ def test_fresh_install_serves_api_and_pages(image: ContainerRecipe, node: tuple[
     assert get(url + style.decode())[0].startswith("text/css")
 
 
-def test_image_is_multi_stage_and_not_root(image: ContainerRecipe) -> None:
+def test_image_is_multi_stage_and_not_root(tmp_path: Path) -> None:
+    image = ContainerRecipe(tmp_path)
     assert int(image.get_instruction("USER")) > 0
     assert [instruction for instruction, _ in image.steps].count(
         "FROM"

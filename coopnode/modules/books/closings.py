@@ -15,7 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
-from coopnode.modules.books.tables import BookTable, EncodedEntries
+from coopnode.modules.books.tables import BookTable, EncodedEntries, decode_entries
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
@@ -57,7 +57,7 @@ class ClosedPeriods:
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         ordinal = tx.meta.get_int(CLOSED_DAY_KEY)
-        self.entries = tx.table(BookTable).list_entries()
+        self.entries = decode_entries(tx.table(BookTable).list_rows())
         self.open_day = date.fromordinal(ordinal + 1)
         """The first day whose entries are not stored."""
         self._ledger_start = date.fromordinal(tx.meta.get_int(_LEDGER_START_KEY) or ordinal + 1)

@@ -20,7 +20,7 @@ EncodedEntries = tuple[_Rows, _Rows]
 
 
 def encode_entries(entries: Iterable[LedgerEntry], stored: Iterable[LedgerEntry]) -> EncodedEntries:
-    """Return the rows for new entries, given those that are stored."""
+    """Return the rows for new entries, given those that are stored. It is slow, so keep it off the writer."""
     counts = Counter(entry.id for entry in stored)
     sales: _Rows = []
     others: _Rows = []
@@ -32,24 +32,26 @@ def encode_entries(entries: Iterable[LedgerEntry], stored: Iterable[LedgerEntry]
     return sales, others
 
 
+def decode_entries(rows: Iterable[tuple[str, bytes]]) -> list[LedgerEntry]:
+    """Return the entries in stored rows."""
+    return [replace(_DECODER.decode(entry), party=party) for party, entry in rows]
+
+
 class BookTable(FeatureTable):
     """Access to the `book_entries`, `book_other_entries` and `book_orders` tables."""
 
     def add(self, entries: EncodedEntries, event_counts: Mapping[bytes, int]) -> None:
         """Store entries, and the event counts of the orders that have no others."""
         for table, rows in zip(_TABLES, entries, strict=True):
-            self._execute_many(f"INSERT INTO {table} (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
+            self._execute_many(f"INSERT OR IGNORE INTO {table} (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
         self._execute_many(
             build_upsert("book_orders", key=("thread",), columns=("event_count",)), list(event_counts.items())
         )
 
-    def list_entries(self) -> list[LedgerEntry]:
-        """Return all entries."""
-        return [
-            replace(_DECODER.decode(entry), party=party)
-            for table in _TABLES
-            for party, entry in self._execute(f"SELECT party, entry FROM {table} ORDER BY id")
-        ]
+    def list_rows(self) -> list[tuple[str, bytes]]:
+        """Return the party and the rest of all entries, for `decode_entries`."""
+        rows = (row for table in _TABLES for row in self._execute(f"SELECT party, entry FROM {table} ORDER BY id"))
+        return [(party, bytes(entry)) for party, entry in rows]
 
     def get_event_counts(self) -> dict[bytes, int]:
         """Return the event counts by order ID."""

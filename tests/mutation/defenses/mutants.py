@@ -1236,10 +1236,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/shop/treasury/journal_export.py",
+        "coopnode/shop/ledger/exports.py",
         (
-            "escape_csv_formula(payee)",
-            "payee",
+            "escape_csv_formula(entry.party)",
+            "entry.party",
             "shop/treasury/test_reports.py::test_csv_export_escapes_formulas",
         ),
     ),

@@ -231,18 +231,22 @@ async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
     path = f"/admin/orders/{await create_order(member.node)}"
     period = "2020-01-01..2099-12-31"
     assert "Nothing is booked" in parse_page(await member.get("/admin/books")).text
-    await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
-    await member.post_form(path, action="shipment", side="seller")
+    await member.post_form(path, action="shipment", side="seller", status="delivered")
     assert (
         "Issue missing documents" in parse_page(await member.post_form("/admin/books/close", period=period), 400).text
     )
     location = (await member.post_form("/admin/books/complete", period=period)).headers["Location"]
     assert "Tax by rate and country" in parse_page(await member.get(location)).text
+    await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
     location = (await member.post_form("/admin/books/close", period="2020-01")).headers["Location"]
     text = parse_page(await member.get(location)).text
     assert ("Closed until" in text, "Cash" in text) == (True, True)
     form = {"period": "2020", "format": "datev", "consultant": "1001", "client": "1", "chart": "04", "currency": ""}
-    assert (await member.post_form("/admin/books/export", **form, accounts="a=1 b=2")).status == 200
+    assert (await member.post_form("/admin/books/export", **form)).status == 200
+    mapping = {"name:assets:money:cash": "Till", "number:assets:money:cash": "1601", "coop": ""}
+    location = (await member.post_form("/admin/books/accounts", **mapping)).headers["Location"]
+    assert 'value="1601"' in (await member.get(location)).text
+    assert ";1601;" in (await member.post_form("/admin/books/export", **form)).text
     assert "Replace receipt with invoice" in (await member.get(path)).text
     assert (await member.get(f"{path}/new-invoice")).status == 200
     address = {"billing_street": "Elm 3", "billing_postcode": "1010", "billing_city": "Wien", "billing_country": "AT"}

@@ -19,7 +19,7 @@ from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import BuyItems, ListOrders
+from coopnode.shop.orders.rpc_schemas import BuyItems, CloseOrder, ListOrders
 from coopnode.shop.payments.schemas import PaymentStatusName
 from tests.support.admin_session import AdminSession, log_in_admin, log_in_as
 from tests.support.dashboard import get_tasks
@@ -115,11 +115,15 @@ async def crawl(session: AdminSession, *start: str, within: str = "/admin") -> d
 @pytest.mark.parametrize(("member", "side"), [("anna", "seller"), ("bert", "buyer")])
 async def test_order_pages_render_in_every_state(market: OrderEnvironment, member: str, side: str) -> None:
     place_orders(market, HISTORIES)
+    market.send_event("anna", unpaid := market.buy(("salt", 1)), "accept")
+    market.send_event("anna", unpaid, "shipment")
+    market.post.execute("anna", rpc(CloseOrder), order=unpaid)
     place_other_kinds(market)
     orders = market.list_orders(member, side=side)["orders"]
     unseen = {"new"} if side == "buyer" else {"new", "requested"}  # a seller's node answers a request at once
     assert {order["status"] for order in orders} == set(OrderStatus) - unseen
-    assert {order["payment_status"] for order in orders} == set(get_args(PaymentStatusName)) - {"overdue"}
+    unseen = {"overdue", "written_off"} if side == "buyer" else {"overdue"}
+    assert {order["payment_status"] for order in orders} == set(get_args(PaymentStatusName)) - unseen
     assert ("Purchases that need your attention" in get_tasks(market.net[member].context)) == (side == "buyer")
     async with serve_member(market.net, member) as node:
         session = await log_in_admin(node)
