@@ -62,7 +62,6 @@ MANIFEST = Manifest(
         MenuEntry("orders", Message("All orders"), "/admin/orders", "orders:read", position=10),
         MenuEntry("orders", Message("Customers"), "/admin/orders/customers", "orders:read", position=20),
         MenuEntry("orders", Message("Pick list"), "/admin/orders/pick-list", "orders:read", position=30),
-        MenuEntry("orders", Message("Delivery list"), "/admin/orders/delivery-list", "orders:read", position=35),
         MenuEntry("orders", Message("Saved replies"), "/admin/orders/replies", "orders:read", position=40),
         MenuEntry("purchasing", Message("Purchases"), "/admin/orders?side=buyer", "purchasing:read", position=10),
     ],

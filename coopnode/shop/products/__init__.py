@@ -29,8 +29,6 @@ MANIFEST = Manifest(
     },
     menu=[
         MenuEntry("products", Message("All products"), "/admin/stock", "products:read", position=10),
-        MenuEntry("products", Message("Goods receipt"), "/admin/stock/receipt", "stock:write", position=12),
-        MenuEntry("products", Message("Stock count"), "/admin/stock/count", "stock:write", position=14),
         MenuEntry("products", Message("Categories"), "/admin/categories", "products:read", position=20),
     ],
 )
