@@ -308,7 +308,7 @@ class PeerDialer:
             self._record_failure(address)
 
     def _start_offers(self, address: PeerAddressRow, policy: AddressPolicy) -> None:
-        """Offer channels in a task of its own, so that whoever is at the address cannot hold up other attempts."""
+        """Offer channels in a task of its own, so that the node at the address cannot hold up other attempts."""
 
         async def offer(listener: ChannelListener) -> None:
             async with open_client(policy, self._lookup) as client:

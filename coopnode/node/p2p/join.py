@@ -143,7 +143,7 @@ async def import_roster(context: NodeContext, address: PeerAddressRow, coop_id: 
 async def fetch_blocks(
     context: NodeContext, client: PeerClient, address: PeerAddressRow, host: PeerHost | None
 ) -> None:
-    """Import the blocks that we lack from whoever answers at *address*. Raises PeerRequestError or ProtocolError."""
+    """Import the blocks that we lack from the node at *address*. Raises PeerRequestError or ProtocolError."""
     await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_coop().coop_id), host)
 
 

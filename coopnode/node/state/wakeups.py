@@ -31,7 +31,7 @@ class NodeChange(Flag):
     NETWORK = auto()
     """A connection, or one of this node's own addresses."""
     BACKUP_REPORT = auto()
-    """Somebody has asked how current the backup is, and may be waiting for it before a move."""
+    """The operator has asked how current the backup is, and may be waiting for it before a move."""
     ANY = DATA | NETWORK
     """New settings and jumps of the clock are announced as this, since they can concern every task."""
 

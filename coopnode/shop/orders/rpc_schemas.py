@@ -401,7 +401,7 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     exempt_tax: str = ""
     """The one tax that it covers, if there are several."""
     note: str = ""
-    """The customer's wishes, for whoever packs and delivers."""
+    """The customer's wishes, for the packer and the driver."""
 
     def list_permissions(self) -> list[Permission]:
         """Recording the payment and the handover need their own permissions."""

@@ -22,7 +22,7 @@ _StatusT = TypeVar("_StatusT", bound=str)
 CHECK: Final = "check"
 """A kind of payment method. Release 0.3 rejects unknown kinds, so it is sent as a `transfer` with the flag `check`."""
 DOOR: Final = "door"
-"""Payment to whoever delivers. For the same reason, it is sent as an `invoice` with the field `at_door`."""
+"""Payment to the driver. For the same reason, it is sent as an `invoice` with the field `at_door`."""
 PREPAID_KINDS = frozenset({CHECK, PaymentKind.TRANSFER, PaymentKind.LINK, PaymentKind.STRIPE})
 ON_ACCOUNT = "on_account"
 """The name of the payment method under a trade account. Its kind is `invoice`."""

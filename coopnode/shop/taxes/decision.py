@@ -99,7 +99,7 @@ def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails
     fields = decide(situation, own, listing)
     if situation.exemption_reason:  # such as Article 151
         return select_fields(fields, "taxes") | {"tax_category": "E", "exemption_reason": situation.exemption_reason}
-    if "tax_category" in own:  # exempt (Articles 132 to 137) or no supply at all (Article 2), whoever buys it
+    if "tax_category" in own:  # exempt (Articles 132 to 137) or no supply at all (Article 2), for any buyer
         return select_fields(fields, "taxes") | own
     if situation.exemptions and fields.get("tax_bp"):
         fields = _apply_exemptions(situation, listing, fields)

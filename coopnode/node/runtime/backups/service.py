@@ -218,7 +218,7 @@ class ContinuousBackup:
         )
 
     def _lacks_support(self, replica: BackupReplica) -> bool:
-        """Return whether the holder may be just another identity of whoever invited them."""
+        """Return whether the holder may be just another identity of their inviter."""
         member = replica.copy.member
         return bool(member) and not self._context.require_state().is_vouched_for(bytes.fromhex(member))
 

@@ -114,7 +114,7 @@ def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
 @click.option("--shipping", default="", help="Shipping method. Default: pickup.")
 @click.option("--payment", default="", help="Payment method. Default: in person at pickup, or else your first.")
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
-@click.option("--note", default="", help="The customer's wishes, for whoever packs and delivers.")
+@click.option("--note", default="", help="The customer's wishes, for the packer and the driver.")
 @click.option("--code", default="", help="Discount code.")
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
