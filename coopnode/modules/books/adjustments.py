@@ -18,10 +18,13 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
 
+TAXED_ON_PAYMENT = frozenset({*EU_COUNTRIES, "AU", "CA", "CH", "GB", "IM", "LI", "MC", "NZ", "XI"})
+"""Where an advance is known to bear tax, as under Directive 2006/112/EC, Article 65. Not so in the US or Norway."""
 _END_OF_DAY = 2**53
 """Sorts an adjustment after the entries that cause it."""
 
@@ -31,7 +34,6 @@ def iter_advances(
 ) -> Iterator[LedgerEntry]:
     """Yield the changes, from month to month, in what is paid but not yet supplied.
 
-    It bears tax (Directive 2006/112/EC, Article 65, and other VAT laws alike), except under a US sales tax.
     *booked* has the sale's entries in its currency, closed ones included. *base* has the seller's country.
     """
     held = [entry for entry in booked if entry.account is Account.ADVANCES]
@@ -85,7 +87,7 @@ def _list_agreed(order: OrderState, event_count: int, base: LedgerEntry) -> list
 
 def _as_advance(entry: LedgerEntry) -> LedgerEntry:
     """Return a charge with only the tax that is due on paying it early."""
-    if entry.tax_category == "S" and entry.country != "US":
+    if entry.tax_category == "S" and entry.country in TAXED_ON_PAYMENT:
         return entry
     untaxed = replace(entry, tax_category="", tax_percent="", country="", is_foreign=False, named_taxes=())
     return replace(untaxed, net_minor=entry.net_minor + entry.tax_minor, tax_minor=0)

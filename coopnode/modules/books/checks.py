@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from functools import cache
 
 from coopnode.common.i18n import Message, format_month
+from coopnode.modules.books.adjustments import TAXED_ON_PAYMENT
 from coopnode.modules.books.closings import CLOSED_AT_KEY
 from coopnode.modules.books.service import ShopBooks
 from coopnode.node.catalog.queries import CatalogReader
@@ -50,6 +51,11 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
     accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
     if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
         yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)
+    names = _join(entry.order for entry in period.select(books.entries) if entry.type == "advance")
+    if names and books.country not in {*TAXED_ON_PAYMENT, "US"}:
+        yield Message(
+            "Advance payments without tax: {names}. If your law taxes them on receipt, invoice them.", names=names
+        )
     table = SellerTerms(tx, context, context.member_id).tax_table
     has_gaps = cache(table.has_local_gaps)
     sales = (entry for entry in period.select(books.entries) if entry.is_sale and entry.tax_minor)

@@ -36,9 +36,10 @@ from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import load_mapping, save_mapping
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end, parse_date_range
 from coopnode.shop.ledger.postings import post
+from coopnode.shop.orders import customer_accounts, seller_automation, sending
 from coopnode.shop.orders import operations as orders
-from coopnode.shop.orders import seller_automation, sending
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments.status import is_invoiced_monthly
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer
@@ -120,7 +121,10 @@ def issue_missing(
     mailbox = MessageBox(tx, context)
     last = _parse_period(context, request.period).last
     thread_id = orders.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    before = order = orders.load_order(tx, thread_id)
+    before = orders.load_order(tx, thread_id)
+    if is_invoiced_monthly(before):
+        customer_accounts.get_accounts(tx).issue_monthly_invoice(mailbox, thread_id)
+    order = orders.load_order(tx, thread_id)
     while missing := tax_dates.find_missing_document(order, last, context.config.zone, context.env.now_ms()):
         kind, fields = missing
         with sending.checking_event():
@@ -212,7 +216,14 @@ def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerE
     if request.format == "purchases":
         entries = books.earlier_purchases + [entry for entry in entries if entry.is_purchase and not entry.is_opening]
     elif request.format in ("sales", "zip"):
-        entries = [entry for entry in entries if entry.is_sale or (request.coop and entry.number)]
+        # With the taxed advances, the list adds up to the tax return.
+        entries = [
+            entry
+            for entry in entries
+            if entry.is_sale
+            or (entry.account is accounts.Account.ADVANCES and entry.tax_minor)
+            or (request.coop and entry.number)
+        ]
     return [entry for entry in books.period.select(entries) if request.currency in ("", entry.currency)]
 
 

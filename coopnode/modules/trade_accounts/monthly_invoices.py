@@ -58,8 +58,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     tx = mailbox.tx
     context = mailbox.context
     now_ms = context.env.now_ms()
-    now = datetime.fromtimestamp(now_ms / 1_000, context.config.zone)
-    month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
+    month_ms = get_month_start_ms(context)
     if not mailbox.can_auto_reply:
         return
     table = tx.table(TradeAccountTable)
@@ -74,6 +73,12 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
                 if (account := table.get(context.member_id, customer_id)) is not None:
                     notify_seller(tx, context, account, TradeEvent.INVOICE_FAILED)
             return
+
+
+def get_month_start_ms(context: NodeContext) -> int:
+    """Return when the shop's current month began."""
+    now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
+    return int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
 
 
 def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRunResult:

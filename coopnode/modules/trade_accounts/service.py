@@ -61,6 +61,14 @@ class _TradeAccounts(CustomerAccounts):
     def grant_credit(self, mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
         return balances.grant_credit(mailbox.tx, mailbox.context, thread_id, order)
 
+    def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
+        from coopnode.modules.trade_accounts import monthly_invoices
+
+        if row := self._table.get_order(thread_id):
+            monthly_invoices.issue_invoices(
+                mailbox, row.customer_id, monthly_invoices.get_month_start_ms(mailbox.context)
+            )
+
     def is_credit_granted(self, thread_id: bytes) -> bool:
         row = self._table.get_order(thread_id)
         return row is not None and not row.is_held

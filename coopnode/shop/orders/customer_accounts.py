@@ -91,6 +91,9 @@ class CustomerAccounts:
         """Reserve credit for a sale that was placed on account, and return False if it has to stay on hold."""
         return False
 
+    def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
+        """Invoice what a sale's customer was sent in past months, as far as that is possible."""
+
     def is_credit_granted(self, thread_id: bytes) -> bool:
         """Return whether a sale on account has got its credit."""
         return False

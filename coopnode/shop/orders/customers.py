@@ -34,7 +34,7 @@ from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_N
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.status import is_entered_by_seller, is_through_other_site
-from coopnode.shop.taxes.decision import get_vat_territory
+from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
 MIN_PHONE_DIGITS = 5
@@ -128,7 +128,8 @@ def build_tax_destination(seller: SellerTerms, address: PostalAddress, *, is_pic
     names = [] if is_pickup else seller.tax_table.list_required_fields(address.country)
     if not is_pickup and any(method.postcodes for method in seller.list_shipping_methods()):
         names.append("postcode")
-    if get_vat_territory(address.country, address.postcode) != get_vat_territory(address.country, ""):
+    is_special = get_vat_territory(address.country, address.postcode) != get_vat_territory(address.country, "")
+    if is_special or is_outside_vat_area(address.country, address.postcode):
         names.append("postcode")
     if "region" in names and not re.fullmatch("[A-Za-z0-9]{1,3}", address.region):
         raise InvalidInputError("Enter the code of your state or province, such as NY. The tax depends on it.")

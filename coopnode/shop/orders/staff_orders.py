@@ -58,7 +58,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
-from coopnode.shop.taxes.decision import get_vat_territory
+from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption, format_place
 from coopnode.shop.taxes.places import find_origin
@@ -245,6 +245,7 @@ def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDe
         return
     taxed_by = ["country", *terms.tax_table.list_required_fields(old.country)]
     is_elsewhere = get_vat_territory(new.country, old.postcode) != get_vat_territory(new.country, new.postcode)
+    is_elsewhere |= is_outside_vat_area(new.country, old.postcode) != is_outside_vat_area(new.country, new.postcode)
     if is_elsewhere or any(getattr(old, name) not in ("", getattr(new, name)) for name in taxed_by):
         raise InvalidInputError(
             "The tax or the shipping rate may differ at this address. Cancel the order and enter a new one."

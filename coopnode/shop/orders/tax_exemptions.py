@@ -15,13 +15,19 @@ from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBo
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import compute_total, is_tax_included, list_quoted_lines, needs_named_taxes
+from coopnode.protocol.orders.totals import (
+    compute_total,
+    is_deposit,
+    is_tax_included,
+    list_quoted_lines,
+    needs_named_taxes,
+)
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line
 from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, VatOptions, decide_tax, follows_eu_rules
-from coopnode.shop.taxes.models import TaxExemption
+from coopnode.shop.taxes.models import TaxExemption, format_place
 
 SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 """Request fields that mark an order shared by several buyers."""
@@ -79,7 +85,8 @@ def apply_tax(
     ):
         return quote
     lines = tuple(
-        _set_tax(line, decide_tax(situation, line, terms.get_listing(line["sku"]) or {})) for line in quote.lines
+        _set_tax(_get_home_line(terms, line), decide_tax(situation, line, terms.get_listing(line["sku"]) or {}))
+        for line in quote.lines
     )
     if not any(_is_relieved(old, new) for new, old in zip(lines, quote.lines, strict=True)):
         return replace(quote, lines=lines)
@@ -117,6 +124,13 @@ def is_readable_by_buyer(order: OrderState, lines: Iterable[QuoteLine], methods:
 
 def _mark_unshipped(line: QuoteLine) -> QuoteLine:
     return line | {"unshipped": True} if "fulfillment" in line else line
+
+
+def _get_home_line(terms: SellerTerms, line: QuoteLine) -> QuoteLine:
+    """Return a line with the rate that its price includes, which for a deposit need not be that of its goods."""
+    origin = terms.tax_table.origin
+    rate = terms.tax_table.find_deposit_rate(format_place(origin.country, origin.region)) if is_deposit(line) else None
+    return line | {"tax_bp": 0} if rate and not rate.tax_bp and "tax_bp" in line else line
 
 
 def _is_relieved(own: QuoteLine, decided: QuoteLine) -> bool:

@@ -39,8 +39,12 @@ _EXCLUDED_POSTCODES = {
     "FR": ("97", "984", "986", "987", "988"),  # overseas
     "GR": ("63086", "63087"),  # Mount Athos
     "IT": ("22061", "23041"),  # Campione d'Italia, Livigno
+    "AU": ("2899", "6798", "6799"),  # Norfolk, Christmas and Cocos Islands
+    "CH": ("7562", "7563"),  # Samnaun
+    "GB": ("GY", "JE"),  # Channel Islands
+    "NO": ("8099", "917"),  # Jan Mayen, Svalbard
 }
-"""How the postal codes begin in the parts of member states to which the directive does not apply (Article 6)."""
+"""How the postal codes begin where a country's VAT does not apply. For member states, see Article 6."""
 _SHARED_VAT_AREAS = {"IM": "GB", "LI": "CH"}
 """Outside the EU, the countries that levy another's VAT, so that nothing is exported between the two."""
 _DIGITAL_VAT_COUNTRIES = EU_COUNTRIES | {"GB", "IM", "MC"}
@@ -87,7 +91,12 @@ def get_vat_territory(country: str, postcode: str) -> str:
         return "FR"
     if country == "GB" and postcode.startswith("BT"):  # for goods only: Windsor Framework, Article 8
         return NORTHERN_IRELAND
-    return country if country in EU_COUNTRIES and not postcode.startswith(_EXCLUDED_POSTCODES.get(country, ())) else ""
+    return country if country in EU_COUNTRIES and not is_outside_vat_area(country, postcode) else ""
+
+
+def is_outside_vat_area(country: str, postcode: str) -> bool:
+    """Return whether an address is in a part of its country to which that country's VAT does not apply."""
+    return normalize_postcode(postcode).startswith(_EXCLUDED_POSTCODES.get(country, ()))
 
 
 def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails) -> QuoteLine:
@@ -133,8 +142,8 @@ def _decide_for_deposit(situation: TaxSituation, listing: ListingDetails, goods:
     taxes: list[NamedTaxFields] = []
     for tax in due:
         rate = situation.table.find_deposit_rate(tax["place"])
-        if rate is None and tax["tax_bp"] and tax["place"][:2] in REGIONAL_TAX_COUNTRIES:
-            return {}  # California taxes them, for example, and New York does not.
+        if rate is None and tax["tax_bp"] and not follows_eu_rules(TaxOrigin(tax["place"][:2])):
+            return {}  # California taxes them, for example, and New York and Norway do not.
         if rate and rate.tax_bp and rate.tax_bp not in goods_rates:
             return {}
         taxes.append(tax | {"tax_bp": 0} if rate and not rate.tax_bp else tax)
@@ -169,7 +178,8 @@ def _decide_outside_eu(situation: TaxSituation, own: QuoteLine, listing: Listing
         return own
     destination = situation.destination
     is_abroad = _get_vat_area(destination.get("country") or origin.country) != _get_vat_area(origin.country)
-    if listing.get("fulfillment") == SERVICE and is_abroad and situation.vat_id:
+    is_regional = origin.country in REGIONAL_TAX_COUNTRIES
+    if listing.get("fulfillment") == SERVICE and is_abroad and (situation.vat_id or not is_regional):
         return {}  # It depends on the kind of service.
     is_known = is_abroad or (destination.get("country") == origin.country and table.is_complete(destination))
     is_at_shop = not (is_known and _is_taxed_at_destination(situation, listing))
@@ -177,7 +187,8 @@ def _decide_outside_eu(situation: TaxSituation, own: QuoteLine, listing: Listing
         return _decide_abroad(situation, own, listing)
     if is_at_shop:
         destination = origin.to_destination()
-    is_regional = origin.country in REGIONAL_TAX_COUNTRIES
+    elif is_outside_vat_area(origin.country, destination.get("postcode", "")):
+        return {"tax_category": "G"}
     if is_regional and is_at_shop and table.places and not table.is_complete(destination):
         return {} if table.list_matching(destination) else own
     if matching := table.list_matching(destination, _get_class(listing)):
@@ -244,6 +255,8 @@ def _reconcile_own_rate(
 
 def _choose_home_rate(rate: DestinationRate, own_bp: int | str, *, is_default: bool) -> list[DestinationRate]:
     """Choose between the only row at the seller's place and a product's own rate."""
+    if rate.postcode and not rate.tax_bp:
+        return [rate]  # A tax-free zone has no reduced rates either.
     if rate.from_ms and not is_default and own_bp != rate.tax_bp:
         return []  # After a change of rate, this may be the old standard rate as well as a reduced one.
     # A local or dated row says more than the default rate does.

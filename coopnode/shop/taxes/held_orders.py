@@ -27,7 +27,8 @@ def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -
     if not untaxed or follows_eu_rules(terms.tax_origin) or load_invoice_settings(tx).exemption_reason:
         return False
     # An invoice can state a rate, but not whose tax it is.
-    return bool(terms.tax_table.places) or not all(map(is_tax_included, untaxed))
+    has_rates = any("tax_bp" in (terms.get_listing(line["sku"]) or {}) for line in untaxed)
+    return has_rates or bool(terms.tax_table.places) or not all(map(is_tax_included, untaxed))
 
 
 def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine]) -> None:

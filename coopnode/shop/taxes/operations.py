@@ -176,7 +176,7 @@ def _iter_expiry_warnings(context: NodeContext, terms: SellerTerms) -> Iterator[
 
 def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Iterator[Message]:
     table = terms.tax_table
-    if not table.is_complete(table.origin.to_destination()):
+    if table.origin.country in REGIONAL_TAX_COUNTRIES and not table.is_complete(table.origin.to_destination()):
         yield Message("Enter your shop's state and postal code in the invoice settings.")
     elif (home_bp := table.find_home_rate()) is not None and default_bp not in (None, home_bp):
         yield Message(

@@ -239,3 +239,11 @@ def test_receivable_with_only_a_receipt_names_the_customer(env: OrderEnvironment
     complete(env)
     assert [(row[2], row[-1]) for row in report(env, "receivables")] == [("Bo Other", 3_450)]
     assert b"Bo Other" not in export(env, "journal")
+
+
+def test_completing_a_month_issues_one_invoice_for_a_monthly_customer(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    ship_orders(env, [("PAN", 1)], [("PAN", 1)])
+    set_time(env, "2027-04-03T10:00Z")
+    complete(env)
+    assert [row[:2] for row in report(env, "documents")] == [("INV-27-00001", "2027-04-03")]

@@ -7,6 +7,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
 from tests.shop.taxes import sample_shops
@@ -92,3 +93,17 @@ def test_untaxed_class_counts_as_exempt_in_each_jurisdiction(texas: OrderEnviron
     texas.send_event("anna", buy(texas, "coat", "US 77002")["id"], "invoice")
     rows = run(texas, GetBookReport, period=get_day(texas, 0)[:4])["tables"]["jurisdictions"]["rows"]
     assert {row["labels"][1]: row["amounts"][1]["minor"] for row in rows} == {"State": 11_000, "Houston Local": 11_000}
+
+
+def test_norwegian_shop_asks_where_it_cannot_know(env: OrderEnvironment) -> None:
+    move_shop(env, "NO", "0150")
+    gross = {"price_minor": 12_500, "currency": "USD", "tax_bp": 2_500, "tax_included": True}
+    for sku, fields in (("keg", {"deposit_minor": 2_000}), ("song", {"fulfillment": "digital"})):
+        run(env, AddListing, sku=sku, listing={"title": sku, **gross, **fields})
+    assert buy(env, "song", "FR 75001", "no-shipping")["status"] == buy(env, "keg", "NO 5003")["status"] == "ordered"
+    run(env, SetTaxRate, destination="NO", percent="0", tax_class="deposit")
+    for place in ("NO 9170", "FR 75001"):
+        assert [line["amount"]["minor"] for line in buy(env, "keg", place)["lines"]] == [10_000, 2_000]
+    env.send_event("anna", buy(env, "keg", "NO 5003")["id"], "confirm_payment")
+    report = run(env, GetBookReport, period=get_day(env, 0)[:4])
+    assert (report["tables"]["tax"]["rows"], "without tax" in str(report["warnings"])) == ([], True)

@@ -126,7 +126,9 @@ def _print_amounts(view: rpc_schemas.OrderView) -> None:
     if view.total:
         shown_minor = sum(line.amount.minor for line in view.lines) + sum(row.amount.minor for row in view.discounts)
         if (added_minor := view.total.minor - shown_minor - (method.fee.minor if method else 0)) > 0:
-            output.print_line(f"Tax on net prices: {format_minor(added_minor, view.currency)}")
+            # A discount that includes tax takes some of it off again.
+            note = " before discounts" if added_minor > sum(row.tax.minor for row in view.taxes) else ""
+            output.print_line(f"Tax on net prices{note}: {format_minor(added_minor, view.currency)}")
         paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
         paid_text += f", refunded {view.refunded.text}" if view.refunded and view.refunded.minor else ""
         output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
