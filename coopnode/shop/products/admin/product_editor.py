@@ -5,12 +5,11 @@ A rejected form is shown again with everything that was entered, including uploa
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-from coopnode.shop.site.admin.forms import read_integer
 import re
 from collections.abc import Iterator
 
 from aiohttp import web
+from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _
@@ -29,7 +28,7 @@ from coopnode.shop.products.admin.images import ImageUploader
 from coopnode.shop.products.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.shop.products.admin.product_form import ProductForm, VariantRow, format_listing
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.forms import FormErrors, read_integer
 from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
 
@@ -89,7 +88,9 @@ class ProductEditor:
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
         shown = before.list_fingerprints() if before else ()
-        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown, counted_at_ms=counted_at_ms)
+        return await self._render(
+            request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown, counted_at_ms=counted_at_ms
+        )
 
     async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
         try:
@@ -150,7 +151,7 @@ class ProductEditor:
                 "barcode_lookup": None,
                 "is_unsaved": False,
                 "shown": (),
-"counted_at_ms": None,
+                "counted_at_ms": None,
             } | values
 
         return await self._admin.render_page(request, "admin/product_form.html", build, status=400 if errors else 200)
