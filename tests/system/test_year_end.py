@@ -7,19 +7,22 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, date, timedelta
+from io import BytesIO
 from pathlib import Path
 from random import Random
 from typing import Any
+from zipfile import ZipFile
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
-from coopnode.modules.books.rpc_schemas import CloseBooks
+from coopnode.modules.books.closings import CLOSED_AT_KEY, CLOSED_DAY_KEY
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks
 from coopnode.modules.group_buys.rpc_schemas import ReceiveDelivery
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense
-from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import CloseOrder
@@ -137,6 +140,35 @@ def test_member_who_leaves_is_charged_once(year: TradingYear) -> None:
     assert not year.env.net["bert"].context.require_state().is_member(year.env.net["anna"].member_id)
     assert [year.get_annual_figures(period)["fees"] for period in ("2027", "2028")] == [595, -95]
     assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == -595
+
+
+def test_buyers_books_have_prepaid_credit_a_taxed_rebate_and_the_invoice(year: TradingYear) -> None:
+    set_terms(year.env, credit_limit="0")
+    year.run("anna", AddPrepaidCredit, customer="bert", amount="1000")
+    ship_orders(year.env, [("PAN", 10)])
+    complete(year.env, "2027")
+    year.divide_rebate("35.70", tax_amount="5.70")
+    balances = year.ask_hledger("bert", "2027")
+    names = ("Assets:Cash and bank", "Assets:Prepaid credit", "Assets:Input tax", "Income")
+    assert [balances[name] for name in names] == [-100_000, 88_100, 1_900 - 380, -2_000]
+    assert year.get_annual_figures("2027")["tax"] == 0
+    file = ZipFile(BytesIO(year.run("bert", ExportBooks, period="2027", format="zip")["content"]))
+    assert sum(name.startswith("purchases/") for name in file.namelist()) == 2
+
+
+@pytest.mark.parametrize(("last_day", "account"), [(date(2027, 12, 10), "Expenses"), (date(2027, 12, 31), "Equity")])
+def test_purchase_in_a_period_that_release_0_3_closed_is_carried_over(
+    year: TradingYear, last_day: date, account: str
+) -> None:
+    year.receive_juice()
+    set_time(year.env, "2028-01-02T09:00Z")
+    bert = year.env.net["bert"].context
+    bert.write(lambda tx: tx.meta.set_int(CLOSED_DAY_KEY, last_day.toordinal()))
+    bert.write(lambda tx: tx.meta.set_int(CLOSED_AT_KEY, bert.env.now_ms()))
+    closed = f"2027-12-01..{last_day}"
+    assert (year.export("bert", closed), "FF-1" in year.export("bert", closed, "purchases")) == ("", True)
+    balances = year.ask_hledger("bert", ALWAYS)
+    assert balances[account] + balances["Assets:Input tax"] == -balances["Liabilities"] == 2_380
 
 
 class RandomHistory:

@@ -49,8 +49,8 @@ class TradingYear:
     def record(self, kind: str, amount: str, **fields: Any) -> str:
         return str(self.run("cara", RecordJournalEntry, kind=kind, amount=amount, **fields)["id"])
 
-    def divide_rebate(self, amount: str) -> str:
-        rebate = self.record("rebate", amount, name="Far Foods")
+    def divide_rebate(self, amount: str, **fields: str) -> str:
+        rebate = self.record("rebate", amount, name="Far Foods", **fields)
         self.run("cara", DivideRebate, rebate=rebate, report="anna;100\nbert;200", total="300")
         return rebate
 

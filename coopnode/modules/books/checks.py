@@ -44,6 +44,10 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         yield Message("A backup was restored. Later sales may be lost: compare with your last export.")
         if books.closed.is_incomplete(books.entries, period.last):
             yield Message("Not all entries of a closed period are back. Its original export stays valid.")
+    if any(entry.is_carried_over for entry in period.select(books.entries)):
+        yield Message(
+            "Purchases and fees from before the upgrade are carried into this period. Do not claim their tax again."
+        )
     if names := _join(books.undelivered):
         yield Message("Invoiced, but booked only once you record the delivery: {names}.", names=names)
     if names := _join(books.unbilled_purchases):

@@ -73,7 +73,7 @@ class ClosedPeriods:
         by_day = defaultdict(list)
         for parts in _group_by_id(entries).values():
             for change in map(self._move, self._iter_changes(parts)):
-                by_day[change.id, change.day, change.is_opening].append(change)
+                by_day[change.id, change.day, change.is_carried_over].append(change)
         return [change for change in map(add_up, by_day.values()) if not change.is_empty]
 
     def get_booking_day(self, day: date, recorded_ms: int) -> date:
@@ -97,7 +97,7 @@ class ClosedPeriods:
 
     def _move(self, entry: LedgerEntry) -> LedgerEntry:
         if not entry.is_sale and entry.document_day < self._ledger_start and entry.sent_ms <= self._ledger_start_ms:
-            entry = replace(entry, day=entry.document_day, is_opening=True)
+            entry = replace(entry, day=entry.document_day, is_carried_over=True)
         return entry.move_to(self.get_booking_day(entry.day, entry.sent_ms))
 
 

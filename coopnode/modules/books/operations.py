@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import io
 import re
 from datetime import UTC, date, datetime
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
-from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from msgspec.structs import replace
 
-from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, to_date
-from coopnode.modules.bills.service import list_documents, load_attachment
-from coopnode.modules.books import MODULE, checks, closings, reports, tax_dates
+from coopnode.modules.books import MODULE, checks, closings, documents, reports, tax_dates
 from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.modules.books.service import ShopBooks
 from coopnode.modules.books.tables import BookTable, encode_entries
@@ -28,8 +25,6 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import issuing
-from coopnode.shop.invoices.models import DocumentFormat
-from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger import accounts, datev, exports
 from coopnode.shop.ledger.entries import LedgerEntry
@@ -101,11 +96,17 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
     stem = f"{'coop_' if request.coop else ''}{books.period.first}_{books.period.last}"
     warnings = books.warnings
     if request.format == "zip":
-        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(tx, context, export, warnings), warnings)
+        return schemas.BookFile(
+            f"documents_{stem}.zip",
+            documents.write_zip(tx, context, export, books.entries, warnings, is_coop=request.coop),
+            warnings,
+        )
     if request.format == "hledger":
         return schemas.BookFile(f"{stem}.journal", exports.write_hledger(export).encode(), warnings)
     if request.format == "datev":
         now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
+        if any(posting.account is accounts.Account.BAD_DEBT_TAX for entry in export.entries for posting in post(entry)):
+            warnings.append(Message("DATEV corrects the VAT on bad debts by itself. Do not claim it again."))
         client = datev.DatevClient(request.consultant, request.client, request.chart)
         return schemas.BookFile(f"EXTF_{stem}.csv", datev.write_datev(export, client, now), warnings)
     # Spreadsheets need a byte order mark, but an importer may take it for part of the first heading.
@@ -206,7 +207,7 @@ def _load_books(tx: Transaction, context: NodeContext, period_text: str, *, is_c
         return _Books(period, entries, coop.closed_until, country, gaps, [], [])
     shop = ShopBooks(tx, context, period.last)
     warnings = list(checks.iter_shop_warnings(tx, context, shop, period))
-    opening = (entry for entry in (*shop.closed.entries, *shop.derived) if entry.is_opening and entry.is_purchase)
+    opening = (entry for entry in (*shop.closed.entries, *shop.derived) if entry.is_carried_over and entry.is_purchase)
     earlier = [replace(entry, day=entry.document_day) for entry in opening]
     return _Books(period, shop.entries, shop.closed.last_day, shop.country, warnings, shop.undocumented, earlier)
 
@@ -214,7 +215,9 @@ def _load_books(tx: Transaction, context: NodeContext, period_text: str, *, is_c
 def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerEntry]:
     entries = books.entries
     if request.format == "purchases":
-        entries = books.earlier_purchases + [entry for entry in entries if entry.is_purchase and not entry.is_opening]
+        entries = books.earlier_purchases + [
+            entry for entry in entries if entry.is_purchase and not entry.is_carried_over
+        ]
     elif request.format in ("sales", "zip"):
         # With the taxed advances, the list adds up to the tax return.
         entries = [
@@ -288,36 +291,6 @@ def _parse_finished_period(context: NodeContext, request: schemas.CloseBooks) ->
     if period.last >= _get_today(context, is_coop=request.coop):
         raise InvalidInputError("A period can be closed only after its last day.")
     return period
-
-
-def _write_zip(tx: Transaction, context: NodeContext, export: exports.LedgerExport, warnings: list[Message]) -> bytes:
-    """Return the files as they were issued, and the entries. Adds a warning for each document that is gone."""
-    records = list_documents(tx, context) if context.coop else []
-    bill_ids = {row.number: row.thread_id for row in records if row.key.creditor in (b"", context.member_id)}
-    with ZipFile(output := io.BytesIO(), "w") as archive:
-        for entry in {entry.number: entry for entry in export.entries if entry.number}.values():
-            for file_format in (DocumentFormat.PDF, DocumentFormat.UBL):
-                try:
-                    name, content = _load_file(tx, context, entry, bill_ids.get(entry.number, b""), file_format)
-                    archive.writestr(ZipInfo(name), content, ZIP_DEFLATED)
-                except NotFoundError as error:
-                    warnings += [error.message] if file_format is DocumentFormat.PDF else []  # a receipt has no XML
-        archive.writestr(ZipInfo("sales.csv"), exports.write_list(export).encode("utf-8-sig"), ZIP_DEFLATED)
-        if warnings:
-            archive.writestr(ZipInfo("warnings.txt"), "\n".join(map(str, warnings)))
-    return output.getvalue()
-
-
-def _load_file(
-    tx: Transaction, context: NodeContext, entry: LedgerEntry, bill_id: bytes, file_format: DocumentFormat
-) -> tuple[str, bytes]:
-    if entry.order:
-        kind = "credit-note" if entry.type == "credit_note" else "invoice"
-        file = load_document_file(tx, context, bytes.fromhex(entry.order_id), kind, entry.number, file_format)
-        return file.filename, file.content
-    if attachment := load_attachment(tx, bill_id, file_format):
-        return attachment
-    raise NotFoundError("Document {number} is not stored here. It was erased, or never sent.", number=entry.number)
 
 
 OPERATIONS = (

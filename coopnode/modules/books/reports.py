@@ -32,12 +32,14 @@ class _Column(NamedTuple):
 
 
 _NET = _Column(
-    Message("Net"), _CREDIT, (Account.SALES, Account.FEE_INCOME, Account.CONTRIBUTION_INCOME, Account.ADVANCES)
+    Message("Net"),
+    _CREDIT,
+    (Account.SALES, Account.FEE_INCOME, Account.CONTRIBUTION_INCOME, Account.REBATES, Account.ADVANCES),
 )
 _TAX = _Column(Message("Tax"), _CREDIT, (Account.OUTPUT_TAX,))
 _ROUNDING = _Column(Message("Rounding"), _CREDIT, (Account.ROUNDING,))
 _GROSS = _Column(Message("Total"), _CREDIT, (*_NET.accounts, Account.OUTPUT_TAX, Account.ROUNDING))
-_COST = _Column(Message("Net"), _DEBIT, EXPENSE_ACCOUNTS)
+_COST = _Column(Message("Net"), _DEBIT, (*EXPENSE_ACCOUNTS, Account.REBATES))
 _INPUT_TAX = _Column(Message("Input tax"), _DEBIT, (Account.INPUT_TAX,))
 _OPEN = _Column(Message("Outstanding"), _DEBIT, (Account.RECEIVABLE,))
 _RESULT = (
@@ -47,7 +49,7 @@ _RESULT = (
 )
 _BAD_DEBTS = (
     _Column(Message("Written off"), _DEBIT, (Account.BAD_DEBTS,)),
-    _Column(Message("Bad debts recovered"), _CREDIT, (Account.RECOVERED,)),
+    _Column(Message("Recovered"), _CREDIT, (Account.RECOVERED,)),
     _Column(Message("Tax to claim back"), _DEBIT, (Account.BAD_DEBT_TAX,)),
 )
 _LABELS = {
@@ -74,15 +76,15 @@ def build_tables(
 ) -> dict[str, ReportTable]:
     """Return a period's report, given all entries up to its end. *get_customer* names those that no invoice does."""
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
-    sales = [entry for entry in booked if entry.number and not entry.is_purchase]
-    prepaid = [entry for entry in booked if entry.account in _NET.accounts and entry.tax_minor and not entry.number]
-    taxed = sales + prepaid
+    supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
+    sales = [entry for entry in supplies if entry.number]
+    taxed = [entry for entry in supplies if entry.number or entry.tax_minor]
     in_eu = [entry for entry in taxed if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
     oss = [entry for entry in in_eu if entry.tax_category == "S"]
     ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]
     purchases = [entry for entry in booked if entry.is_purchase and (entry.tax_category or entry.tax_minor)]
     bad_debts = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
-    advances = (entry for entry in prepaid if entry.account is Account.ADVANCES)
+    advances = (entry for entry in taxed if entry.account is Account.ADVANCES)
     has_jurisdictions = not is_in_eu or any(entry.named_taxes for entry in taxed)
     return {
         "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
@@ -119,6 +121,8 @@ def _build_open_items(
     for claim in claims.values():
         if debt_minor := sum_postings(claim, Account.RECEIVABLE, Account.PAYABLE):
             latest = next((entry for entry in reversed(claim) if entry.type in ("invoice", "receipt")), claim[0])
+            if latest.account is Account.FEE_INCOME:  # a balance, not one invoice
+                latest = replace(latest, invoice="")
             party = latest.party or get_customer(latest)
             rows = [
                 replace(row, order=latest.order, invoice=latest.invoice, party=party, due=latest.due) for row in claim

@@ -90,7 +90,7 @@ class ExportBooks(RpcRequest[BookFile], tag="books.export"):
 
     def list_permissions(self) -> list[Permission]:
         """A ledger needs a further permission."""
-        if self.format in ("sales", "zip") and not self.coop:
+        if self.format == "sales" and not self.coop:
             return [self.permission]
         return [self.permission, _get_read_permission(self.coop)]
 
@@ -147,7 +147,8 @@ class ListAccounts(RpcRequest[AccountList], tag="books.accounts"):
 class MapAccount(RpcRequest[AccountView], tag="books.map"):
     """Set your bookkeeper's name or number for an account, in all exports.
 
-    ACCOUNT is a code from `coopnode books accounts`. Its subaccounts follow it, unless they have their own.
+    ACCOUNT is a code from `coopnode books accounts`. Its subaccounts follow it, unless they have their own,
+    or a standard number in DATEV.
     """
 
     permission = Permission.INVOICES_WRITE

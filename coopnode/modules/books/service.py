@@ -63,7 +63,8 @@ class ShopBooks:
         settings = self._settings
         registered_in = None if settings.exemption_reason else self.country
         return self.closed.list_changes(
-            replace(entry, deducts_tax=entry.is_purchase and entry.country == registered_in) for entry in entries
+            replace(entry, deducts_tax=entry.is_purchase and (entry.country or self.country) == registered_in)
+            for entry in entries
         )
 
     def _iter_other_entries(self) -> Iterator[LedgerEntry]:

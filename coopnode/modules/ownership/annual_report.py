@@ -67,7 +67,7 @@ def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[Annu
     shares = (entry for entry in booked if entry.type == REBATE_SHARE)
     figures = (
         ("trade", Message("Sales"), books.sum_sales(year, currency)),
-        ("divided_rebates", Message("Rebates divided among members"), sum_postings(shares, Account.REBATES)),
+        ("divided_rebates", Message("Rebates divided among members"), -sum_postings(shares, Account.MEMBERS)),
         ("fees", Message("Fees"), -sum_postings(booked, Account.FEE_INCOME, Account.ROUNDING)),
         ("contributions", Message("Contributions"), -sum_postings(booked, Account.CONTRIBUTION_INCOME)),
         ("rebates", Message("Rebates kept by the co-op"), -sum_postings(booked, Account.REBATES)),

@@ -21,7 +21,7 @@ from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
 from coopnode.shop.buyers.guests import blocklist
 
-_BANK_REFERENCE = re.compile(r"[0-9-]{10} bank:[0-9a-f/]+")
+BANK_REFERENCE = re.compile(r"[0-9-]{10} bank:[0-9a-f/]+")
 MAX_PENDING_PER_NODE = 200
 """Further applications through one node wait there until the seller has decided on some."""
 
@@ -70,7 +70,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def _add_credit(table: TradeAccountTable, entry: CreditEntryRow) -> None:
     """Store an entry, unless its bank transaction was credited again after a restore, before this one came back."""
-    earlier = table.list_credits(entry.customer_id) if _BANK_REFERENCE.fullmatch(entry.reference) else ()
+    earlier = table.list_credits(entry.customer_id) if BANK_REFERENCE.fullmatch(entry.reference) else ()
     if not any((row.reference, row.amount_minor) == (entry.reference, entry.amount_minor) for row in earlier):
         table.add_credit(entry)
 

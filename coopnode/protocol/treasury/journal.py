@@ -73,7 +73,7 @@ PASS_THROUGH_KINDS = frozenset({JournalEntryKind.PAYMENT, JournalEntryKind.PAYOU
 FEE_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.FEE_REFUND})
 PER_MEMBER_KINDS = PASS_THROUGH_KINDS | FEE_KINDS | CAPITAL_KINDS | {JournalEntryKind.PATRONAGE_REFUND}
 """Kinds that are recorded for a member."""
-TAXABLE_KINDS = frozenset({JournalEntryKind.CONTRIBUTION, JournalEntryKind.EXPENSE})
+TAXABLE_KINDS = frozenset({JournalEntryKind.CONTRIBUTION, JournalEntryKind.EXPENSE, JournalEntryKind.REBATE})
 """Kinds that can state the tax that they include. That of fees is on their invoices."""
 FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of(*JournalEntryKind),
@@ -354,7 +354,7 @@ def sum_other_result(journal: TreasuryJournal, currency: str, year: int) -> int:
     """Return what a year's surplus has besides the fees: income less expenses and the tax on the fees (section 4)."""
     result_minor = 0
     for entry in journal.valid_entries:
-        is_own = entry.kind in (*TAXABLE_KINDS, JournalEntryKind.REBATE) and entry.division is None
+        is_own = entry.kind in TAXABLE_KINDS and entry.division is None
         if is_own and (entry.currency, entry.payment_month // 100) == (currency, year):
             net_minor = entry.amount_minor - entry.tax_minor
             result_minor += net_minor if entry.kind in INCOME_KINDS else -net_minor

@@ -21,6 +21,7 @@ class Account(StrEnum):
     COOP = "assets:co-op"
     """What the co-op owes a member, or the member owes it."""
     SHARE = "assets:share"
+    SUPPLIER_CREDIT = "assets:prepaid"
     INPUT_TAX = "assets:input-tax"
     BAD_DEBT_TAX = "assets:bad-debt-tax"
     """Apart from the tax on sales, because each country has its own conditions for claiming it back."""
@@ -84,6 +85,7 @@ _NAMES: dict[str, Message] = {
     Account.RECEIVABLE: Message("Accounts receivable"),
     Account.COOP: Message("Co-op clearing account"),
     Account.SHARE: Message("Co-op share"),
+    Account.SUPPLIER_CREDIT: Message("Prepaid credit"),
     Account.INPUT_TAX: Message("Input tax"),
     Account.BAD_DEBT_TAX: Message("Tax on bad debts"),
     Account.PAYABLE: Message("Trade payables"),

@@ -52,6 +52,7 @@ _ACCOUNTS: dict[str, tuple[int, int]] = {
     f"{Account.MONEY}:cash": (1000, 1600),
     Account.TREASURY: (1360, 1460),
     Account.SHARE: (570, 980),
+    Account.SUPPLIER_CREDIT: (1510, 1180),
     Account.INPUT_TAX: (1570, 1400),
     Account.PREPAID: (1700, 3500),
     Account.MEMBERS: (1590, 1370),

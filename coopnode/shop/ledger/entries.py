@@ -73,8 +73,13 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
     description: str = ""
     tax_day: date | None = None
     """The tax date, if a closing has moved the entry away from it."""
-    is_opening: bool = False
-    """Whether it predates the ledger, and only carries its balance into it."""
+    is_carried_over: bool = False
+    """Whether it is from a period that was closed before the ledger had such entries."""
+
+    @property
+    def is_opening(self) -> bool:
+        """Whether only its balance is carried over, because its result belongs to an earlier year."""
+        return self.is_carried_over and self.document_day.year < self.day.year
 
     @property
     def taxes(self) -> tuple[BookedTax, ...]:

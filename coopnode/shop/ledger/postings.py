@@ -13,7 +13,7 @@ TREASURY_METHOD = "treasury"
 """The payment method of the co-op's entries."""
 _RETAIL_SALES_TAX_PLACES = ("US", "CA-BC", "CA-MB", "CA-SK")
 """Where a business does not get back the tax that it pays, unlike a VAT."""
-_CARRIED_OVER = (Account.RECEIVABLE, Account.PAYABLE, Account.COOP, Account.SHARE)
+_CARRIED_OVER = (Account.RECEIVABLE, Account.PAYABLE, Account.COOP, Account.SHARE, Account.SUPPLIER_CREDIT)
 
 
 class Posting(NamedTuple):
@@ -64,8 +64,8 @@ def _iter_postings(entry: LedgerEntry) -> Iterator[Posting]:
 def _post_money(entry: LedgerEntry) -> Posting:
     if entry.payment_method == TREASURY_METHOD:
         return Posting(Account.TREASURY, entry.paid_minor)
-    if entry.payment_method == PREPAID_CREDIT and not entry.is_purchase:
-        return Posting(Account.PREPAID, entry.paid_minor)
+    if entry.payment_method == PREPAID_CREDIT:
+        return Posting(Account.SUPPLIER_CREDIT if entry.is_purchase else Account.PREPAID, entry.paid_minor)
     return Posting(Account.MONEY, entry.paid_minor, (entry.payment_method,))
 
 

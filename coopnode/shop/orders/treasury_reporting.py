@@ -24,7 +24,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales, sales_reports
-from coopnode.protocol.treasury.models import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 
 PUBLISH_INTERVAL_MS = 3_600_000
@@ -72,7 +72,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
     """Publish this member's monthly sales and purchase totals if they changed, at most hourly.
 
     Totals that confirm the other member's published ones go out at once: they reveal nothing new, and the trade is
-    shown as disputed until then.
+    shown as disputed until then. So do those of past months, which the treasurer may be about to bill and close.
     """
     tx = mailbox.tx
     now_ms = mailbox.context.env.now_ms()
@@ -81,8 +81,9 @@ def publish_accounts(mailbox: MessageBox) -> None:
     rows = []
     for month, currency, counterparty in tx.table(TreasurySaleTable).list_unpublished_accounts():
         account_key = sales_reports.AccountKey(month, currency, counterparty)
-        claim = None if is_due else _load_new_claim(tx, own_id, account_key)
-        if not is_due and claim is None:
+        is_ready = is_due or month < to_month(now_ms)
+        claim = None if is_ready else _load_new_claim(tx, own_id, account_key)
+        if not is_ready and claim is None:
             continue
         entry = build_own_entry(tx, own_id, account_key)
         if claim is not None and not _do_agree(entry, claim):

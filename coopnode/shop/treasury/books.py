@@ -20,6 +20,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual, JournalEntry, JournalEntryKind
@@ -257,7 +258,9 @@ class CoopBooks:
     def _iter_rebate_shares(self, rebate: JournalEntry) -> Iterator[tuple[bytes, LedgerEntry]]:
         if (division := rebate.division) is None:
             return
-        for member_id, part_minor in rebate.divide_rebate().items():
+        parts = rebate.divide_rebate()
+        taxes = allocate_by_weight(rebate.tax_minor, list(parts.values()))
+        for (member_id, part_minor), tax_minor in zip(parts.items(), taxes, strict=True):
             entry_id = f"{rebate.entry_id.hex()} {member_id.hex()}"
             entry = replace(
                 self._start_entry(entry_id, REBATE_SHARE, member_id, to_date(rebate.at_ms, UTC), rebate.currency),
@@ -265,7 +268,9 @@ class CoopBooks:
                 sent_ms=division.at_ms,
                 account=Account.REBATES,
                 party_account=Account.MEMBERS,
-                net_minor=-part_minor,
+                net_minor=tax_minor - part_minor,
+                tax_minor=-tax_minor,
+                country=self.journal.get_country(rebate.at_ms),
                 description=reports.get_payee(rebate, self._catalog),
             )
             yield division.entry_id, entry

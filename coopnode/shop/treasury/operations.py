@@ -319,9 +319,9 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
 def _parse_tax_amount(request: RecordJournalEntry, currency: str, amount_minor: int) -> int:
     tax_minor = parse_price_input(request.tax_amount, currency, "tax_amount")
     if request.kind not in journal.TAXABLE_KINDS or tax_minor > amount_minor:
-        raise InvalidInputError("Only an expense or a contribution can include tax, up to its amount.").for_field(
-            "tax_amount"
-        )
+        raise InvalidInputError(
+            "Only an expense, a rebate or a contribution can include tax, up to its amount."
+        ).for_field("tax_amount")
     return tax_minor
 
 

@@ -75,7 +75,7 @@ class PayoutCheck:
         """Return the tax that the co-op has taken in, less what it has paid to suppliers."""
         tax_minor = sum(int(row["tax_minor"]) for row in self._invoices if row["currency"] == currency)
         for entry in self._entries:
-            if entry.currency == currency and _get_claim(entry)[2] != _TAX_OFFICE:
+            if entry.currency == currency and entry.division is None and _get_claim(entry)[2] != _TAX_OFFICE:
                 tax_minor += entry.tax_minor if entry.kind in journal.INCOME_KINDS else -entry.tax_minor
         return tax_minor
 

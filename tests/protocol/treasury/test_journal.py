@@ -78,8 +78,8 @@ def test_tax_is_no_part_of_the_surplus() -> None:
         make_journal_entry("contribution", 1_190, tax_minor=190),
         make_journal_entry("expense", 238, tax_minor=38),
         make_journal_entry("expense", 152, tax_minor=999),
-        make_journal_entry("rebate", 50, tax_minor=50),
-        make_journal_entry("share_payment", 9_000),
+        make_journal_entry("rebate", 60, tax_minor=10),
+        make_journal_entry("share_payment", 9_000, tax_minor=9_000),
     )
     invoices = {b"a": {"month": 197001, "currency": "EUR", "tax_minor": 19}}
     assert [row.is_tax_payment for row in rows] == [False, False, True, False, False]

@@ -123,6 +123,10 @@ class MessageTable(Table):
         """Return when a thread's latest message was stored, or 0 if it has none."""
         return max((at_ms for at_ms, _ in self._load_thread(thread_id)), default=0)
 
+    def list_first_from(self, author: bytes) -> list[bytes]:
+        """Return a party's first message in each thread, oldest first. It scans the table, so it is for reports."""
+        return self._list(bytes, "SELECT data FROM messages WHERE author = ? AND number = 0 ORDER BY id", (author,))
+
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
         """Return the IDs of messages since *since_ms* in all threads that involve a member, grouped by thread.
 
