@@ -1,10 +1,12 @@
-"""Derive what orders are searched and filtered by."""
+"""Derive what orders are searched, filtered and summed by."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from decimal import Decimal
 from weakref import WeakSet
 
+from msgspec import Struct, json
 from msgspec.structs import replace
 
 from coopnode.common.money import format_amount
@@ -13,6 +15,7 @@ from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.tables.orders import OrderTable, SaleIndexRow
@@ -21,6 +24,32 @@ from coopnode.shop.shipping.delivery_days import get_delivery_day
 BACKFILL_BATCH_SIZE = 300
 _DIAERESIS = "\N{COMBINING DIAERESIS}"
 _FULLY_INDEXED: WeakSet[NodeContext] = WeakSet()
+
+
+class SoldLine(Struct, frozen=True, array_like=True):
+    """What an order adds to a product's sales."""
+
+    sku: str
+    title: str
+    unit: str
+    quantity: Decimal
+    total_minor: int
+    """Including tax, after discounts."""
+
+
+def list_sold_lines(order: OrderState) -> list[SoldLine]:
+    """Return an order's goods, without deposits and what was canceled."""
+    return [
+        SoldLine(
+            line.quoted["sku"],
+            line.quoted["title"],
+            line.quoted.get("unit", ""),
+            Decimal(line.quantity),
+            line.gross_minor - line.allowance_minor,
+        )
+        for line in order.total.lines
+        if line.quantity and not is_deposit(line.quoted)
+    ]
 
 
 def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDetails) -> SaleIndexRow:
@@ -34,6 +63,7 @@ def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDeta
         method=method.get("name", ""),
         place="".join(f" {word}" for word in place.casefold().split()),
         skus="\n".join(["", *(line.quoted["sku"].casefold() for line in order.lines), ""]),
+        sold_lines=json.encode(list_sold_lines(order)).decode(),
     )
 
 

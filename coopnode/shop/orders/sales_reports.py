@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from datetime import date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
+from itertools import pairwise
 
-from msgspec import Struct
+from msgspec import Struct, json
 
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.indexing import SoldLine, list_sold_lines
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.orders.tables.orders import SOLD_STATUSES, OrderFilter, OrderTable
+from coopnode.shop.orders.tables.orders import OrderTable, SoldLinesRow
 
-MAX_ITEMIZED_ORDERS = 2_000
-"""An order's lines are only in its messages, so each order has to be loaded."""
+MAX_UNINDEXED_ORDERS = 2_000
+"""Until the sales of release 0.3 are indexed, each has to be loaded from its messages."""
+_LINES_DECODER = json.Decoder(list[SoldLine])
 
 
 class ReportPeriods(Struct, frozen=True):
@@ -70,28 +70,29 @@ def sum_sales(tx: Transaction, periods: ReportPeriods) -> list[CurrencySales]:
 
 
 def sum_product_sales(tx: Transaction, periods: ReportPeriods) -> list[ProductSales] | None:
-    """Return the products, best sellers first, or None if there are more than `MAX_ITEMIZED_ORDERS` orders."""
-    order_filter = OrderFilter(
-        OrderSide.SELLER,
-        statuses=SOLD_STATUSES,
-        created_since_ms=periods.boundaries_ms[0],
-        created_before_ms=periods.boundaries_ms[-1],
-    )
-    # The latest order comes first, so that a renamed product has its current title.
-    rows = tx.table(OrderTable).search(order_filter, MAX_ITEMIZED_ORDERS + 1, sort="-date")
-    if len(rows) > MAX_ITEMIZED_ORDERS:
-        return None
+    """Return the products, best sellers first, or None while more than `MAX_UNINDEXED_ORDERS` await indexing."""
     products: dict[tuple[str, str, str], ProductSales] = {}
-    for row in rows:
-        order = reduce_thread(load_thread(tx, row.thread_id))
-        index = bisect_right(periods.boundaries_ms, row.created_at_ms) - 1
-        for line in () if order is None else order.total.lines:
-            if not line.quantity or is_deposit(line.quoted):
-                continue
-            sku = line.quoted["sku"]
-            unit = line.quoted.get("unit", "")
-            unsold = ProductSales(sku, line.quoted["title"], unit, row.currency, [Decimal()] * len(periods.first_days))
-            product = products.setdefault((sku, unit, row.currency), unsold)
-            product.quantities[index] += line.quantity
-            product.total_minor += line.gross_minor - line.allowance_minor
+    unindexed_count = 0
+    for index, (start_ms, end_ms) in enumerate(pairwise(periods.boundaries_ms)):
+        rows = tx.table(OrderTable).list_sold_lines(start_ms, end_ms)
+        unindexed_count += sum(row.sold_lines is None for row in rows)
+        if unindexed_count > MAX_UNINDEXED_ORDERS:
+            return None
+        for row in rows:
+            for line in _load_lines(tx, row):
+                key = (line.sku, line.unit, row.currency)
+                if key not in products:
+                    quantities = [Decimal()] * len(periods.first_days)
+                    products[key] = ProductSales(line.sku, line.title, line.unit, row.currency, quantities)
+                product = products[key]
+                product.title = line.title  # A renamed product gets its latest title.
+                product.quantities[index] += line.quantity
+                product.total_minor += line.total_minor
     return sorted(products.values(), key=lambda product: (product.currency, -product.total_minor, product.sku))
+
+
+def _load_lines(tx: Transaction, row: SoldLinesRow) -> list[SoldLine]:
+    if row.sold_lines is not None:
+        return _LINES_DECODER.decode(row.sold_lines)
+    order = reduce_thread(load_thread(tx, row.thread_id))
+    return [] if order is None else list_sold_lines(order)

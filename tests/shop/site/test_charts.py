@@ -51,8 +51,13 @@ async def test_sales_report_and_upcoming_work(tmp_path: Path, monkeypatch: pytes
             links = parse_page(await admin.get("/admin")).attribute_values("a", "href")
             (van,) = (link for link in links if "method=Van" in link)
             assert parse_page(await admin.get(van)).attribute_values("input", "name").count("order") == 1
-            monkeypatch.setattr(sales_reports, "MAX_ITEMIZED_ORDERS", 1)
+            monkeypatch.setattr(sales_reports, "MAX_UNINDEXED_ORDERS", 0)
+            assert "Eggs" in (await admin.get("/admin/sales")).text, "indexed sales have no limit"
+            monkeypatch.setattr("coopnode.shop.orders.indexing.BACKFILL_BATCH_SIZE", 0)
+            await node.node.write(lambda tx: tx.connection.execute("DELETE FROM sale_index").rowcount)
             assert "Choose a shorter period" in (await admin.get("/admin/sales")).text
+            monkeypatch.setattr(sales_reports, "MAX_UNINDEXED_ORDERS", 2)
+            assert "Eggs 5 €15.00 Kale 1 €2.50" in parse_page(await admin.get("/admin/sales")).text
 
 
 async def test_fee_vote_with_neighbors_offline(tmp_path: Path) -> None:

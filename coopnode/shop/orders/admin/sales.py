@@ -61,6 +61,7 @@ def _list_presets(today: date) -> dict[str, tuple[date, date]]:
         _("Recent weeks"): (first_monday, today),
         _("This month"): (today.replace(day=1), today),
         _("Last month"): (end_of_last_month.replace(day=1), end_of_last_month),
+        _("This year"): (today.replace(month=1, day=1), today),
     }
 
 

@@ -4,6 +4,7 @@ CREATE TABLE sale_index (
     day TEXT NOT NULL,
     method TEXT NOT NULL,
     place TEXT NOT NULL,
-    skus TEXT NOT NULL
+    skus TEXT NOT NULL,
+    sold_lines TEXT NOT NULL
 ) STRICT;
 CREATE INDEX sale_index_by_day ON sale_index (day, method);

@@ -150,6 +150,16 @@ class SaleIndexRow(Struct, frozen=True):
     """Case-folded, with a space before each word. Erased with the customer."""
     skus: str = ""
     """Case-folded, each between line feeds."""
+    sold_lines: str = "[]"
+    """For the sales report: a JSON array of `indexing.SoldLine`."""
+
+
+class SoldLinesRow(Struct, frozen=True):
+    """A sale with its `SaleIndexRow.sold_lines`, or with None if it is not indexed yet."""
+
+    thread_id: bytes
+    currency: str
+    sold_lines: str | None
 
 
 class OrderDayRow(Struct, frozen=True):
@@ -242,6 +252,16 @@ class OrderTable(FeatureTable):
             f" AND status IN ({', '.join('?' * len(SOLD_STATUSES))}) GROUP BY start_ms, currency"
         )
         return self._list(SalesRow, sql, SOLD_STATUSES)
+
+    def list_sold_lines(self, start_ms: int, end_ms: int) -> list[SoldLinesRow]:
+        """Return the sales that `sum_sales` counts in one period, oldest first."""
+        sql = (
+            "SELECT orders.thread, currency, sold_lines"
+            " FROM orders LEFT JOIN sale_index ON sale_index.thread = orders.thread"
+            " WHERE side = 'seller' AND created_at_ms >= ? AND created_at_ms < ?"
+            f" AND status IN ({', '.join('?' * len(SOLD_STATUSES))}) ORDER BY created_at_ms"
+        )
+        return self._list(SoldLinesRow, sql, (start_ms, end_ms, *SOLD_STATUSES))
 
     def list_changed(
         self, order_filter: OrderFilter, updated_at_ms: int, thread_id: bytes, limit: int
