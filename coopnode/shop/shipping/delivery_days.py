@@ -7,7 +7,7 @@ handles the order, so of two orders for the last place the second gets a new quo
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 
@@ -26,7 +26,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.shipping.schedules import DeliverySchedule
+from coopnode.shop.shipping.schedules import MAX_CLOSED_PERIODS, DeliverySchedule
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
@@ -136,7 +136,7 @@ def has_place(tx: Transaction, context: NodeContext, thread_id: bytes, order: Or
     """Return whether a placed order needs no day, has its place, or could get it now."""
     if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
-    booking = _get_booking(order)
+    booking = get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return booking is not None
     terms = SellerTerms(tx, context, context.member_id)
@@ -149,7 +149,7 @@ def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, ord
 
     Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
     """
-    booking = _get_booking(order)
+    booking = get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return True
     method, day = booking
@@ -167,7 +167,7 @@ def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, ord
 
 def take_place(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
     """Book an order's day, if it has one. For an order that is not yet accepted, call `has_place` first."""
-    if (booking := _get_booking(order)) is not None:
+    if (booking := get_booking(order)) is not None:
         tx.table(DeliveryBookingTable).save(thread_id, *booking, is_unsecured=limits.is_unsecured(tx, thread_id, order))
 
 
@@ -199,6 +199,19 @@ def publish_schedule(tx: Transaction, context: NodeContext, method: str, schedul
     own_records.publish_records(tx, context, [(POLICY, key, record)])
 
 
+def close_days(tx: Transaction, context: NodeContext, bookings: Collection[tuple[str, str]]) -> None:
+    """Take no more orders for (method, day) pairs. Raises InvalidInputError if a method has too many closed days."""
+    terms = SellerTerms(tx, context, context.member_id)
+    for method, schedule in load_published_schedules(terms).items():
+        today = schedule.get_today(terms.now_ms)
+        days = sorted(date.fromisoformat(day) for name, day in bookings if name == method)
+        if added := [(day, day) for day in days if day >= today and not schedule.is_closed(day)]:
+            closed = (*((first, last) for first, last in schedule.closed if last >= today), *added)
+            if len(closed) > MAX_CLOSED_PERIODS:
+                raise InvalidInputError("Enter at most {limit} closed dates or periods.", limit=MAX_CLOSED_PERIODS)
+            publish_schedule(tx, context, method, replace(schedule, closed=closed))
+
+
 def _load_current_schedules(tx: Transaction, terms: SellerTerms) -> dict[str, DeliverySchedule]:
     return {name: _mark_full_days(tx, name, schedule, terms.now_ms) for name, schedule in load_schedules(terms).items()}
 
@@ -209,6 +222,7 @@ def _mark_full_days(tx: Transaction, method: str, schedule: DeliverySchedule, no
     return replace(schedule, full=tuple(map(date.fromisoformat, full)))
 
 
-def _get_booking(order: OrderState) -> tuple[str, str] | None:
+def get_booking(order: OrderState) -> tuple[str, str] | None:
+    """Return an order's shipping method and day, or None if it has no day."""
     day, _hours = get_delivery_day(order)
     return (str((order.shipping_method or {})["name"]), day) if day else None

@@ -135,3 +135,9 @@ def test_commands_share_the_query(shop: OrderEnvironment, orders: list[str], tmp
     assert anna.invoke("order", "bulk", "ready").exit_code != 0, "it asks first"
     lines = anna.invoke("order", "bulk", "ready", "--yes").stdout.splitlines()
     assert lines[:2] == ["Updated 1 order.", "Skipped 2027-00001: It is not picked up. Mark it as shipped instead."]
+
+
+def test_move_closes_the_old_day_on_request(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert update(shop, "move", date=TUESDAY, new_date=SATURDAY) == [orders[0]]
+    assert update(shop, "move", date=FRIDAY, new_date=SATURDAY, close_old_day=True) == [orders[1]]
+    assert list(run(shop, ListDeliveryDays)["schedules"][0]["closed"]) == [FRIDAY]

@@ -139,7 +139,13 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
             return await page.render(request, form)
         query = await parse_order_query(admin.node, _read_selection(form))
         new_date = form.get("new_date", "")
-        update = query.to_request(UpdateOrders, action=step, text=form.get("text", ""), new_date=new_date)
+        update = query.to_request(
+            UpdateOrders,
+            action=step,
+            text=form.get("text", ""),
+            new_date=new_date,
+            close_old_day="close_old_day" in form,
+        )
         result = await admin.execute(request, update)
         list_url = URL(lists.get_list_url(LIST_PATH, form)).without_query_params("orders")
         if new_date and result.updated and list_url.query.get("date"):

@@ -32,6 +32,7 @@ from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.operations import STATUS_FILTERS, find_order, load_order, select_sales
 from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.tables.orders import OrderRow
+from coopnode.shop.shipping import delivery_days
 
 MAX_REASON_BYTES = 400
 """With a standard sentence before it, this fits the `reason` of an event."""
@@ -55,9 +56,13 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
     if request.orders and not known:
         return result
     statuses = tuple(OrderStatus) if known else STATUS_FILTERS["placed"]
+    bookings = {}
     for row in select_sales(tx, context, request.to_request(OrderQuery, orders=known), statuses, MAX_BULK_ORDERS):
         sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date)
+        bookings[row.thread_id.hex()] = delivery_days.get_booking(sale.order)
         _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
+    if new_date and request.close_old_day:
+        delivery_days.close_days(tx, context, {booking for moved in result.updated if (booking := bookings[moved.id])})
     return result
 
 

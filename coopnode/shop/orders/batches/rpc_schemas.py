@@ -175,10 +175,13 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
     """The message or reason, for `STEPS_WITH_TEXT`."""
     new_date: str = ""
     """The day to move to, as YYYY-MM-DD."""
+    close_old_day: bool = False
+    """After a move, take no more orders for the days and methods that the moved orders had."""
 
     def list_permissions(self) -> list[Permission]:
-        """Return what the same step needs on a single order."""
-        return _STEP_PERMISSIONS.get(self.action, [self.permission])
+        """Return what the same step needs on a single order, and what closing a day needs."""
+        permissions = _STEP_PERMISSIONS.get(self.action, [self.permission])
+        return [*permissions, Permission.SETTINGS_WRITE] if self.close_old_day else permissions
 
 
 class ReportShortage(RpcRequest[BulkResult], OrderQuery, tag="order.shortage", kw_only=True):

@@ -189,10 +189,13 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("step", type=click.Choice([step.value for step in schemas.BulkStep]))
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
+@click.option("--close-old-day", is_flag=True, help="For move: take no more orders for the old day.")
 @click.option("--text", default="", help="For comment, move, cancel and remind: the message to the buyers.")
 @_yes_option
 @_query_options
-def update_orders(state: CliContext, /, *, step: str, new_date: str, text: str, yes: bool, **criteria: Any) -> None:
+def update_orders(
+    state: CliContext, /, *, step: str, new_date: str, close_old_day: bool, text: str, yes: bool, **criteria: Any
+) -> None:
     """Take a step on ORDERS, or on all matching orders, which by default are the open ones.
 
     With ship, orders for pickup become ready. Next accepts, ships, delivers or completes, whichever is due. Orders
@@ -200,6 +203,8 @@ def update_orders(state: CliContext, /, *, step: str, new_date: str, text: str, 
     """
     if bool(new_date) != (step == schemas.BulkStep.MOVE):
         raise click.UsageError("The step move needs --to, and no other takes it.")
+    if close_old_day and not new_date:
+        raise click.UsageError("Only the step move takes --close-old-day.")
     if text and step not in schemas.STEPS_WITH_TEXT:
         raise click.UsageError(f"The step {step} takes no --text. Send it with comment.")
     query = _parse_query(
@@ -209,7 +214,9 @@ def update_orders(state: CliContext, /, *, step: str, new_date: str, text: str, 
         matches = state.execute(query.to_request(ListOrders, limit=schemas.MAX_BULK_ORDERS + 1))
         click.confirm(f"Apply '{step}' to {output.pluralize(matches.total, 'order')} (--yes)?", abort=True, err=True)
         query = replace(query, orders=tuple(match.id for match in matches.orders))  # not those that came meanwhile
-    update = query.to_request(schemas.UpdateOrders, action=schemas.BulkStep(step), text=text, new_date=new_date)
+    update = query.to_request(
+        schemas.UpdateOrders, action=schemas.BulkStep(step), text=text, new_date=new_date, close_old_day=close_old_day
+    )
     _print_result(state.execute_and_broadcast(update))
 
 
