@@ -45,21 +45,22 @@ def update_products(tx: Transaction, context: NodeContext, request: schemas.Upda
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error).for_field("value") from error
     updated_skus = []
+    levels: list[schemas.ChangedStockLevel] = []
     for item in items:
         try:
-            update(item)
+            levels += update(item) or []
             updated_skus.append(item.sku)
         except (NodeError, ParseError) as error:
             failures.append(schemas.ProductFailure(item.sku, item.title, Message("{reason:sentence}", reason=error)))
     if request.action == "delete":
         operations.queue_removal(tx, context, updated_skus)  # together, because it reads all stock records
     own_records.publish_records(tx, context, ())
-    return schemas.ProductsUpdated(get_publication_status(tx, context), updated_skus, failures)
+    return schemas.ProductsUpdated(get_publication_status(tx, context), updated_skus, failures, levels)
 
 
 def _prepare_action(
     tx: Transaction, context: NodeContext, request: schemas.UpdateProducts, items: list[schemas.InventoryItemDetails]
-) -> Callable[[schemas.InventoryItemDetails], object]:
+) -> Callable[[schemas.InventoryItemDetails], list[schemas.ChangedStockLevel] | None]:
     """Parse the action's value, and return the function that changes one product. Raises ParseError."""
     value = request.value.strip()
     match request.action:

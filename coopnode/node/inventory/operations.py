@@ -74,7 +74,7 @@ def remove_listing(tx: Transaction, context: NodeContext, request: schemas.Remov
     return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
 
 
-def save_product(tx: Transaction, context: NodeContext, request: schemas.SaveProduct) -> schemas.ListingChanged:
+def save_product(tx: Transaction, context: NodeContext, request: schemas.SaveProduct) -> schemas.ProductSaved:
     """Save and remove the listings of a product in one transaction."""
     queue_removal(tx, context, request.removed_skus)
     for index, variant in enumerate(request.variants):
@@ -100,9 +100,9 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
         for variant in request.variants
         if variant.quantity_milli is not None or variant.delta_milli is not None
     ]
-    queue_changes(tx, context, schemas.ChangeStock(changes, counted_at_ms=request.counted_at_ms))
+    levels = queue_changes(tx, context, schemas.ChangeStock(changes, counted_at_ms=request.counted_at_ms))
     own_records.publish_records(tx, context, ())
-    return schemas.ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
+    return schemas.ProductSaved(get_publication_status(tx, context), request.variants[0].sku, levels)
 
 
 def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:

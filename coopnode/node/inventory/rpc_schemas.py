@@ -292,7 +292,13 @@ class DuplicateProduct(RpcRequest[InventoryItem], tag="stock.duplicate"):
     title: Annotated[str, Option("The name of the copy.")] = ""
 
 
-class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
+class ProductSaved(ListingChanged):
+    """A product's first listing, and the old and new stock of the variants for which one was given."""
+
+    levels: list[ChangedStockLevel]
+
+
+class SaveProduct(RpcRequest[ProductSaved], tag="stock.save_product"):
     """Save the listings of a product, all or none. An error about a SKU in use names the field `sku<index>`."""
 
     permission = Permission.PRODUCTS_WRITE
@@ -315,6 +321,8 @@ class ProductsUpdated(PublishResult):
 
     updated_skus: list[str]
     failures: list[ProductFailure]
+    levels: list[ChangedStockLevel]
+    """The old and new stock, for `set_stock`."""
 
 
 class UpdateProducts(RpcRequest[ProductsUpdated], tag="stock.update"):

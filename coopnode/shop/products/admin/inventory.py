@@ -24,6 +24,7 @@ from coopnode.node.server.headers import start_download
 from coopnode.node.storage import Transaction
 from coopnode.shop.imports.exporters.registry import FORMATS
 from coopnode.shop.imports.rpc_schemas import ExportInventory
+from coopnode.shop.products.admin.stock_notices import describe_movements, name_movements
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors, read_integer
@@ -63,6 +64,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {
                 "inventory": inventory,
+                "changes": describe_movements(tx, admin.node.context, request.query.get("changes", "")),
                 "form": query,
                 "page": page,
                 "page_size": lists.PAGE_SIZE,
@@ -86,7 +88,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "counted_at_ms": admin.node.context.env.now_ms(),
             }
             return web.json_response(answer)
-        return lists.return_to_list(INVENTORY_PATH, form, SAVED)
+        return lists.return_to_list(INVENTORY_PATH, form, SAVED, **await admin.node.read(name_movements, [result]))
 
     async def update_products(request: web.Request, form: Form) -> web.StreamResponse:
         """Apply a bulk action. One that needs a value or a confirmation first shows a form for it."""
@@ -97,12 +99,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             kind = "adjust_price" if action == "set_price" and form.get("mode") == "percent" else action
             with errors.catch():
                 update = parse_request(UpdateProducts, {"skus": skus, "action": kind, "value": form.get("value", "")})
-                failures = [
-                    {"name": failure.title or failure.sku, "url": _get_url(failure.sku), "reason": failure.reason}
-                    for failure in (await admin.execute(request, update)).failures
-                ]
-                done = _PRODUCTS_DELETED if action == "delete" else _PRODUCTS_UPDATED
-                return await lists.finish_bulk_action(admin, request, INVENTORY_PATH, form, done, failures, len(skus))
+                return await _finish_bulk_action(admin, request, form, update)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             items = []
@@ -127,6 +124,30 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
         yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
     yield from _create_export_routes(admin)
+
+
+async def _finish_bulk_action(
+    admin: AdminAuth, request: web.Request, form: Form, update: UpdateProducts
+) -> web.Response:
+    """Apply an action, and return to the list or show the products for which it has failed."""
+    result = await admin.execute(request, update)
+    parameters = await admin.node.read(name_movements, result.levels)
+    if not result.failures:
+        done = _PRODUCTS_DELETED if update.action == "delete" else _PRODUCTS_UPDATED
+        return lists.return_to_list(INVENTORY_PATH, form, done, **parameters)
+
+    def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+        return {
+            "failures": [
+                {"name": failure.title or failure.sku, "url": _get_url(failure.sku), "reason": failure.reason}
+                for failure in result.failures
+            ],
+            "changes": describe_movements(tx, admin.node.context, parameters.get("changes", "")),
+            "total": len(update.skus),
+            "list_url": lists.get_list_url(INVENTORY_PATH, form),
+        }
+
+    return await admin.render_page(request, "admin/bulk_result.html", build)
 
 
 def list_categories(tx: Transaction) -> list[str]:

@@ -20,13 +20,20 @@ from coopnode.node.catalog.barcode_lookup import BarcodeLookupResult
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.variants import MAX_OPTIONS
-from coopnode.node.inventory.rpc_schemas import GetInventoryItem, GetProductVariants, GetShopDefaults, SaveProduct
+from coopnode.node.inventory.rpc_schemas import (
+    GetInventoryItem,
+    GetProductVariants,
+    GetShopDefaults,
+    ProductSaved,
+    SaveProduct,
+)
 from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import ALLERGENS
 from coopnode.shop.products.admin.images import ImageUploader
 from coopnode.shop.products.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.shop.products.admin.product_form import ProductForm, VariantRow, format_listing
+from coopnode.shop.products.admin.stock_notices import describe_movements, name_movements
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors, read_integer
 from coopnode.shop.site.flash import flash
@@ -84,23 +91,27 @@ class ProductEditor:
         if command != "add_variants" and (sku or not command):
             save = product.build_request(before, saved, errors)
             save = save and replace(save, counted_at_ms=counted_at_ms)
-            if save is not None and await self._save(request, save, product, errors):
+            if save is not None and (result := await self._save(request, save, product, errors)):
+                changes = await self._node.read(name_movements, result.levels if sku else [])
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
-                return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
+                return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."), **changes)
         shown = before.list_fingerprints() if before else ()
         return await self._render(
             request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown, counted_at_ms=counted_at_ms
         )
 
-    async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
+    async def _save(
+        self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors
+    ) -> ProductSaved | None:
         try:
-            await self._admin.execute(request, save)
+            result = await self._admin.execute(request, save)
         except NodeError as error:
             # The request leaves out removed rows, so its indexes differ from the form's.
             kept = [index for index, row in enumerate(product.rows) if not row.is_removed]
             field = re.fullmatch(r"(\D+)(\d+)", error.field)
             errors[f"{field[1]}{kept[int(field[2])]}" if field else ""] = error.message
-        return not errors
+            return None
+        return None if errors else result
 
     async def _load(self, request: web.Request, sku: str) -> tuple[ProductForm, dict[str, Json]]:
         """Return a saved product's form, and its listings by SKU."""
@@ -143,6 +154,7 @@ class ProductEditor:
             return {
                 "sku": sku,
                 "product": product,
+                "changes": describe_movements(tx, self._node.context, request.query.get("changes", "")),
                 "form": {**product.values, "currency": currency, **(pending or {})},
                 "errors": errors,
                 "categories": list_categories(tx),

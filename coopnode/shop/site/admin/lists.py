@@ -9,13 +9,12 @@ from yarl import URL
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import find_zone
-from coopnode.common.schemas import Json
 from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import catalog
-from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.redirects import see_other
 
 PAGE_SIZE = 50
@@ -38,22 +37,14 @@ def parse_selection(text: str) -> list[str]:
 
 def get_list_url(path: str, form: Form, **parameters: str) -> str:
     """Return the URL of the list that a form came from, whose query string is in the field `list`."""
-    return str(URL(path).with_query(form.get("list", "")).without_query_params("done").update_query(parameters))
+    return str(
+        URL(path).with_query(form.get("list", "")).without_query_params("done", "changes").update_query(parameters)
+    )
 
 
-def return_to_list(path: str, form: Form, done: str) -> web.Response:
+def return_to_list(path: str, form: Form, done: str, **parameters: str) -> web.Response:
     """Redirect to the list that a form came from, with its filters and a flash message."""
-    return see_other(get_list_url(path, form, done=done))
-
-
-async def finish_bulk_action(
-    admin: AdminAuth, request: web.Request, path: str, form: Form, done: str, failures: list[Json], total: int
-) -> web.Response:
-    """Return to the list, or show the `name`, `url` and `reason` of each row for which the action has failed."""
-    if not failures:
-        return return_to_list(path, form, done)
-    values = {"failures": failures, "total": total, "list_url": get_list_url(path, form)}
-    return await admin.render_page(request, "admin/bulk_result.html", values)
+    return see_other(get_list_url(path, form, done=done, **parameters))
 
 
 async def get_time_zone(node: NodeRuntime) -> tzinfo:
