@@ -179,6 +179,7 @@ class RequestBody(TypedDict, total=False):
     country: str
     delivery_date: str
     discount_key: bytes
+    email_by_seller: bool
     emails_buyer: bool
     entered_by_seller: bool
     exemption: list[str]

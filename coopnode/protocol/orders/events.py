@@ -320,6 +320,7 @@ EVENT_SCHEMAS: dict[
             "country": _COUNTRY,
             "delivery_date": _DATE,  # the day that the buyer prefers
             "discount_key": validation.binary(32),  # derived from a discount code
+            "email_by_seller": validation.boolean,  # the guest's site sends no email, and asks the seller to
             "emails_buyer": validation.boolean,  # the guest's site emails them the seller's events
             "entered_by_seller": validation.boolean,  # a phone or counter order; counts only from the seller's own node
             "exemption": _EXEMPTION,  # counts only if `entered_by_seller` does

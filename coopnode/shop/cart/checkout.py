@@ -201,6 +201,7 @@ def check_out(
         request_fields = {**destination, **_build_request_fields(draft)}
         if is_guest and draft.seller != context.member_id:
             request_fields["emails_buyer"] = is_emailed
+            request_fields["email_by_seller"] = not context.config.smtp_server
         buyer_automation.request_quote(
             mailbox,
             draft.seller,

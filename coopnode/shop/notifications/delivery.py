@@ -27,7 +27,12 @@ from coopnode.shop.notifications.channels import (
     publish_webhook,
 )
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
-from coopnode.shop.notifications.tables.notifications import DeliveryChannel, decode_notification
+from coopnode.shop.notifications.tables.notifications import (
+    REMOTE_GUEST_SCOPE,
+    DeliveryChannel,
+    NotificationTable,
+    decode_notification,
+)
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
@@ -97,6 +102,9 @@ def _is_confirmation_over_quota(tx: Transaction, job: JobRow) -> bool:
     """Return whether a job is an update that must not get around the quota on its order's confirmation."""
     from coopnode.shop.orders.notifications import find_first_email
 
+    if job.kind == DeliveryChannel.EMAIL and decode_notification(job).side == REMOTE_GUEST_SCOPE:
+        unsent = tx.table(NotificationTable).list_unsent_emails(job.subject_id, REMOTE_GUEST_SCOPE, "accept")
+        return any(first.job_id != job.job_id and first.cause == _OVER_QUOTA for first in unsent)
     if (checkout_id := _find_checkout(tx, job)) is None or not decode_notification(job).event_id:
         return False
     first = find_first_email(tx, checkout_id)

@@ -10,13 +10,14 @@ from string import digits
 from msgspec.structs import replace
 
 from coopnode.common import i18n
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.i18n import _
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import email_limits
 from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.shop.buyers.guests.email_limits import EmailTopic
@@ -32,12 +33,13 @@ from coopnode.shop.notifications.builders import (
     load_brand,
 )
 from coopnode.shop.notifications.channels import OutgoingNotification
-from coopnode.shop.notifications.content import render_text
+from coopnode.shop.notifications.content import EmailSection, render_text
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
-from coopnode.shop.notifications.tables.notifications import NotificationRow
+from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, NotificationRow
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import loading as order_loading
 from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
@@ -59,6 +61,8 @@ def build_notification(
         notification = withdrawals.build_link_email(tx, context, notice, url)
     elif notice.side == email_limits.NOTIFICATION_SCOPE:
         notification = _build_limit_notification(notice, url)
+    elif notice.side == REMOTE_GUEST_SCOPE:
+        notification = _build_remote_guest_email(tx, context, notice, url)
     elif (order_row := tx.table(OrderTable).get(notice.thread_id, notice.side)) is None:
         notification = None
     elif notice.side == GUEST_SIDE:
@@ -130,8 +134,47 @@ def _build_guest_email(
     )
 
 
+def _build_remote_guest_email(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the email that the guest's site would send, except for the link that only that site knows.
+
+    The address is only the site's word, so the email counts toward the site's quotas.
+    """
+    if (sale := tx.table(OrderTable).get(notice.thread_id, OrderSide.SELLER)) is None:
+        return None
+    order = load_order(tx, notice.thread_id)
+    if not (address := normalize_email(order_loading.load_customer_details(tx, order).email)):
+        return None
+    purchase = replace(sale, side=GUEST_SIDE, member_id=context.member_id)
+    catalog = CatalogReader(tx, context)
+    kind = notice.event_kind
+    with i18n.use_locale(i18n.parse_locale(str((order.request or {}).get("language", "")))):
+        if kind == OrderEventKind.ACCEPT:
+            email = order_emails.build_confirmation(tx, context, [purchase], "", is_verified=False)
+        else:
+            email = order_emails.build_update(tx, context, purchase, notice, _summarize(notice, purchase, catalog), "")
+        advice = _(
+            "You ordered on the site of {name}. To answer or make changes, open your order page there or contact us.",
+            name=catalog.get_member_name(sale.member_id),
+        )
+        content = replace(email.content, sections=[*email.content.sections, EmailSection(lines=[advice])])
+        billing_event_id = notice.event_id if kind in BILLING_EVENTS else ""
+        notification = OutgoingNotification(
+            get_notification_id(notice),
+            {"text": render_text(content), "event": kind},
+            email.subject,
+            attachments=email.attachments,
+            files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
+            content=content,
+        )
+    is_first = kind in (OrderEventKind.ACCEPT, OrderEventKind.REJECT)
+    purpose = EmailPurpose.ORDER if is_first else EmailPurpose.ORDER_UPDATE
+    return guest_email.address_with_stop_link(context, notification, address, url, purpose, sale.member_id.hex())
+
+
 def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:
-    side = order_notifications.get_order_side(notice.side)
+    side = order_notifications.get_order_side(order_row.side)
     name = catalog.get_member_name(order_row.member_id)
     kind = notice.event_kind.partition(" ")[0]
     return order_descriptions.format_notification(kind, side, number=order_row.number, name=name)

@@ -1,7 +1,7 @@
 """Whether email about a sale reaches its guest.
 
 The site on which the guest ordered sends that email. If it is another member's, it tells the seller: in the quote
-request whether it will, and later in a comment if that changes.
+request whether it will, and later in a comment if that changes. A site without a mail server leaves it to the seller.
 """
 
 from __future__ import annotations
@@ -17,12 +17,14 @@ from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_p
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.buyers.guests.email_quotas import hash_address
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
-from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, NotificationTable
 from coopnode.shop.orders import loading, sending
 from coopnode.shop.orders.automatic_texts import EMAIL_RESUMED, EMAIL_STOPPED
 from coopnode.shop.orders.rpc_schemas import BuyerEmailStatus
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.payments.status import is_email_left_to_seller
 
 _DESCRIPTIONS = {
     "sent": Message("The customer is told of changes by email."),
@@ -46,6 +48,8 @@ def get_email_status(tx: Transaction, context: NodeContext, order: OrderState, a
         code = "no_address"
     elif get_party_member_id(order.buyer) == context.member_id:
         code = _get_local_code(tx, context, order.history[0].message.thread_id)
+    elif is_email_left_to_seller(order):
+        code = _get_stand_in_code(tx, context, order.history[0].message.thread_id, address)
     else:
         code = _get_remote_code(tx, order)
     return BuyerEmailStatus(code, is_told=code in ("sent", "queued"), description=_DESCRIPTIONS[code])
@@ -57,7 +61,19 @@ def _get_local_code(tx: Transaction, context: NodeContext, thread_id: bytes) -> 
     row = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
     if row is None or not tx.table(EmailSubscriptionTable).is_active(row.cart_id):
         return "stopped"
-    unsent = tx.table(NotificationTable).list_unsent_emails(thread_id, GUEST_SIDE)
+    return _get_queue_code(tx, thread_id, GUEST_SIDE)
+
+
+def _get_stand_in_code(tx: Transaction, context: NodeContext, thread_id: bytes, address: str) -> str:
+    if not context.config.smtp_server:
+        return "no_server"
+    if tx.table(EmailSubscriptionTable).is_blocked(hash_address(context, address), context.env.now_ms()):
+        return "stopped"
+    return _get_queue_code(tx, thread_id, REMOTE_GUEST_SCOPE)
+
+
+def _get_queue_code(tx: Transaction, thread_id: bytes, recipient: str) -> str:
+    unsent = tx.table(NotificationTable).list_unsent_emails(thread_id, recipient)
     if any(job.cause for job in unsent):
         return "failed"
     return "queued" if unsent else "sent"

@@ -20,10 +20,10 @@ from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
 from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
-from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, DeliveryChannel, NotificationTable
 from coopnode.shop.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import is_entered_by_seller, iter_events
+from coopnode.shop.payments.status import is_email_left_to_seller, is_entered_by_seller, iter_events
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
@@ -91,6 +91,25 @@ def queue_order_notifications(
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))
+
+
+def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: OrderState, processed_count: int) -> None:
+    """Email a seller's own events after the first *processed_count* to a guest whose site has no mail server."""
+    if not context.config.smtp_server or not is_email_left_to_seller(order) or order.placement is None:
+        return
+    own_events = [event for event in order.history if event.side is OrderSide.SELLER]
+    for event in own_events[processed_count:]:
+        if event.reason is not None or event.kind not in NOTIFIABLE_EVENTS[OrderSide.BUYER]:
+            continue
+        kind = EXPIRY_EVENT if expiry.is_expiry_event(event) else str(event.kind)
+        tx.table(NotificationTable).add(
+            event.message.thread_id,
+            REMOTE_GUEST_SCOPE,
+            PROPOSAL_EVENT if event.is_proposal else kind,
+            context.env.now_ms(),
+            _EMAIL_ONLY,
+            event_id=event.message.message_id.hex(),
+        )
 
 
 def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: bytes) -> None:

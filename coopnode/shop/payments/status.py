@@ -130,6 +130,11 @@ def get_uncredited_minor(order: OrderState, invoice: OrderInvoice) -> int:
     return invoice.total.total_minor - sum(note.total.total_minor for note in notes)
 
 
+def is_email_left_to_seller(order: OrderState) -> bool:
+    """Return whether a guest's site has no mail server, and has asked the seller to email them."""
+    return is_through_other_site(order) and bool((order.request or {}).get("email_by_seller"))
+
+
 def is_through_other_site(order: OrderState) -> bool:
     """Return whether the buyer sees an order through a node that is neither their own nor the seller's."""
     return is_guest_party(order.buyer) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)

@@ -166,6 +166,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "country": COUNTRY,
             "delivery_date": DATE,
             "discount_key": binary(32),
+            "email_by_seller": boolean,
             "emails_buyer": boolean,
             "entered_by_seller": boolean,
             "for_group_buy": SKU,

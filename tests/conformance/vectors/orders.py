@@ -150,6 +150,10 @@ def list_negotiation_cases() -> list[tuple[str, str, OrderThread, str]]:
     return [
         ("offer accepted", "the request names it", request("FLOUR", offer=offer), "ok"),
         ("short offer ID", "it has 16 bytes", request("FLOUR", offer=offer[1:]), "wrong_shape"),
+        ("guest is emailed", "by their site", request("FLOUR", emails_buyer=True), "ok"),
+        ("emails_buyer is a number", "it is a bool", request("FLOUR", emails_buyer=1), "wrong_shape"),
+        ("site without email", "it asks the seller", request("FLOUR", emails_buyer=False, email_by_seller=True), "ok"),
+        ("email_by_seller is a number", "it is a bool", request("FLOUR", email_by_seller=1), "wrong_shape"),
         ("request for quotation", "with a placeholder", request(rfq=rfq), "ok"),
         ("request for quotation without a title", "required", request(rfq={"descriptions": ["Rye"]}), "wrong_shape"),
         ("request for quotation answered", "the quote says which item", answer(0), "ok"),

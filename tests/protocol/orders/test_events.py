@@ -71,6 +71,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "delivery_date": "2027-03-02",
         "for_group_buy": "pool-1",
         "discount_key": bytes(32),
+        "email_by_seller": True,
         "emails_buyer": True,
         "entered_by_seller": True,
         "legal": [["terms", "de", bytes(32)]],

@@ -7,6 +7,7 @@ import logging
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from email.message import EmailMessage
 from pathlib import Path
 from typing import Any
 
@@ -194,8 +195,30 @@ async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnv
     assert len(smtp.received) == 2
 
 
-def test_seller_sees_that_the_other_site_has_no_mail_server(market: OrderEnvironment) -> None:
-    assert get_email_status(market, order_at_berts(market)) == "stopped"
+def test_seller_sees_that_neither_node_has_a_mail_server(market: OrderEnvironment) -> None:
+    assert get_email_status(market, order_at_berts(market)) == "no_server"
+
+
+async def test_seller_emails_for_a_site_without_a_mail_server(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    def list_emails() -> list[EmailMessage]:
+        return [email for email in smtp.received if email["To"] == "dora@example.org"]
+
+    configure(market, "anna", **mail_settings(smtp))
+    order = order_at_berts(market)
+    market.send_event("anna", order, "comment", text="Hello")
+    async with serve_member(market.net, "anna") as node:
+        await run_due_jobs(node.node.jobs)
+        confirmation, update = list_emails()
+        assert "Bestellbestätigung von anna" in confirmation["Subject"]
+        assert "Dora" not in get_text(confirmation)
+        assert "> Hello" in get_text(update)
+        assert get_email_status(market, order) == "sent"
+        stop_path = update["List-Unsubscribe"].strip("<>").removeprefix(node.url)
+        assert (await node.request("POST", stop_path, data={"List-Unsubscribe": "One-Click"})).status == 200
+        assert get_email_status(market, order) == "stopped"
+        market.send_event("anna", order, "cancel")
+        await run_due_jobs(node.node.jobs)
+    assert len(list_emails()) == 2
 
 
 async def test_seller_sees_a_long_refusal_that_loses_nothing(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:

@@ -26,6 +26,8 @@ class DeliveryChannel(StrEnum):
     """Sent by email."""
 
 
+REMOTE_GUEST_SCOPE = "remote_guest"
+"""The recipient of a seller's emails to the guest of a site without a mail server."""
 _MAX_JOBS_PER_ORDER = 10_000
 
 
@@ -74,7 +76,7 @@ class NotificationTable(FeatureTable):
         # New orders and buyers have their own workers, so that a backlog of other notifications cannot delay them.
         if event_kind == "place_order":
             destination = "new orders"
-        elif side == "guest":
+        elif side in ("guest", REMOTE_GUEST_SCOPE):
             destination = "buyers"
         else:
             destination = ""
