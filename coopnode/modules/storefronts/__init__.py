@@ -39,7 +39,7 @@ MODULE = Module(
         "earnings": ["sum_commissions"],
     },
     order_fields=["commission"],
-    panels=["cart_notices", "member_details"],
+    panels=["cart_notices", "member_details", "member_sections"],
     entry_panels=["offer_actions", "order_referral", "profile"],
     policy_prefixes=(b"license/",),
     public_api=["endpoints"],

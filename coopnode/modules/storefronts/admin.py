@@ -53,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         update = rpc_schemas.SetStorefront(
             name=form.get("name", ""),
             storefront=form.get("storefront", ""),
-            text=_get_multiline(form, "text"),
+            text=_get_multiline(form, "text") if "text" in form else None,
             color=form.get("color") if "use_color" in form or "color" not in form else "",
             logo=b"" if "remove_logo" in form else None,
         )

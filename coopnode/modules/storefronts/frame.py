@@ -26,8 +26,8 @@ def page_frame(tx: Transaction, page: PanelPage, referral: StorefrontReferral) -
     logo_url = f"{storefront.path}/logo?v={storefront.logo[:12]}" if storefront.logo else ""
     identity = get_identity(tx, page.catalog, referral.member_id)
     if storefront.key == identity.storefront_key:
-        color = color or identity.color
-        logo_url = logo_url or identity.logo_url
+        color = identity.color or color
+        logo_url = identity.logo_url or logo_url
     return PageFrame(
         referral,
         storefront.name,

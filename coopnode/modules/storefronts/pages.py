@@ -11,12 +11,14 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from aiohttp import hdrs, web
+from msgspec.structs import replace
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
 from coopnode.modules.storefronts import section_text, views
 from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
+from coopnode.modules.storefronts.schemas import StorefrontSchema
 from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.categories.tree import parse_category_id
 from coopnode.node.catalog.listing_views import ListingView, ProductCard, require_price
@@ -36,6 +38,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.products.pages.catalog import format_card, format_products
 from coopnode.shop.products.search_urls import list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor
+from coopnode.shop.site.identity import get_identity
 from coopnode.shop.site.rendering import ContextBuilder, render_page
 
 LISTINGS_PER_PAGE = 24
@@ -116,6 +119,21 @@ def _to_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
     return format_card(catalog, listing, ProductHit(OfferHit(member_id, listing["sku"], 0, None), 0, None, 1, None))
 
 
+def build_section_values(
+    catalog: CatalogReader, storefront: StorefrontSchema, sections: Sequence[_Section], *, is_searching: bool = False
+) -> Json:
+    """Return what the macro `section_list` needs, besides the storefront's `frame`."""
+    return {
+        "storefront": storefront,
+        "is_embed": False,
+        "to_card": partial(_to_card, catalog),
+        "build_guide": section_text.build_guide,
+        "sections": [] if is_searching else [section for section in sections if not section.relation],
+        "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},
+        "related_sections": _get_related_sections(sections),
+    }
+
+
 def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
     referral = _parse_storefront(node, request)
     member_id = referral.member_id
@@ -126,6 +144,8 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
 
     def build(tx: Transaction, catalog: CatalogReader) -> Json:
         storefront = views.get_storefront(tx, node.context, member_id, name)
+        if (shop := get_identity(tx, catalog, member_id)).storefront_key == name:
+            storefront = replace(storefront, text=shop.text)
         sections = views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
         query = SearchQuery(
             text,
@@ -141,11 +161,8 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
             _search_curated(sections, text, member_id.hex()) if text and not request.query.get("after") else []
         )
         return {
-            "storefront": storefront,
+            **build_section_values(catalog, storefront, sections, is_searching=bool(text or category)),
             "referral": referral,
-            "is_embed": False,
-            "to_card": partial(_to_card, catalog),
-            "build_guide": section_text.build_guide,
             "all_sections": sections,
             "search_text": text,
             "category": category,
@@ -156,9 +173,6 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
                 catalog.categories,
                 search_service.search(tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)),
             ),
-            "sections": [] if text or category else [section for section in sections if not section.relation],
-            "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},
-            "related_sections": _get_related_sections(sections),
             "matching_items": curated_matches,
             "products": format_products(catalog, results),
             "total": results.total + len(curated_matches),

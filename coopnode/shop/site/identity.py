@@ -38,11 +38,13 @@ class ShopIdentity(Struct, frozen=True):
     logo_url: str
     cover_url: str
     pages: list[ShopPage]
+    has_storefront: bool
+    """Whether the storefront with `storefront_key` exists."""
     has_products: bool
 
     @property
     def storefront_key(self) -> str:
-        """The key of the storefront that bears the shop's name, and therefore shares its look."""
+        """The key of the storefront that bears the shop's name. It has the shop's look and fills its first page."""
         return slugify(self.name)
 
 
@@ -66,6 +68,7 @@ def _load_identity(tx: Transaction, catalog: CatalogReader, member_id: bytes) ->
     stream = StreamId(member_id, STREAM_PUBLIC)
     name = catalog.get_member_name(member_id)
     profile = catalog.get_profile(member_id)
+    storefront = {}
     if catalog.has_records(member_id, STOREFRONT):
         # In release 0.3, a shop could get its own look only through a storefront.
         key = slugify(name).encode()
@@ -83,5 +86,6 @@ def _load_identity(tx: Transaction, catalog: CatalogReader, member_id: bytes) ->
         logo_url=get_image_url("logo"),
         cover_url=get_image_url("cover"),
         pages=decode_pages(member_id, pages),
+        has_storefront=bool(storefront),
         has_products=catalog.has_records(member_id, LISTING),
     )

@@ -15,11 +15,13 @@ from PIL import Image
 from coopnode.common import i18n
 from coopnode.common.unit_names import find_unit_code, get_unit_name
 from coopnode.common.units import UNITS_BY_CODE
+from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.inventory.fields import parse_unit_name
-from coopnode.protocol.catalog.records import STOREFRONT, encode_record
+from coopnode.protocol.catalog.records import SECTION, STOREFRONT, encode_record
 from coopnode.shop.products import placeholders
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
+from tests.support.rpc import rpc
 from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, running_node
 
@@ -64,6 +66,22 @@ async def test_storefront_with_the_shops_name_lends_its_look(coop: LocalCoop) ->
     coop.shops[0].publish_records([(STOREFRONT, b"mill", record)])
     async with running_node(coop.shops[0]) as node:
         assert "/theme/8a5a10.css" in (await node.get("/")).text
+
+
+async def test_address_shows_the_sections_of_the_own_storefront(coop: LocalCoop) -> None:
+    mill = coop.shops[0]
+    section = {"name": "Baking day", "items": [[mill.context.member_id, "rye", 2, "<Our best>"]]}
+    mill.run_operation(rpc(SetStorefront), name="Mill", color="#8a5a10")
+    mill.publish_records([(SECTION, b"mill/baking", encode_record(SECTION, b"mill/baking", section))])
+    async with running_node(mill) as node:
+        home = parse_page(await node.get("/"))
+        assert "Baking day" in home.text
+        assert "<Our best>" in home.text
+        assert any("/rye?via=" in link for link in home.attribute_values("a", "href"))
+        admin = await log_in_admin(node)
+        assert 'name="color"' not in (await admin.get("/admin/storefronts/mill")).text
+        await admin.post_form("/admin/profile", color="#112233")
+        assert "/theme/112233.css" in (await node.get("/shop/mill")).text
 
 
 async def test_pages_and_descriptions_share_one_safe_format(coop: LocalCoop) -> None:

@@ -88,7 +88,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             # A member who only buys or hosts has no products to show first.
-            if not catalog.get_member(node.context.member_id)["listings"]:
+            has_storefront = get_identity(tx, catalog, node.context.member_id).has_storefront
+            if not has_storefront and not catalog.get_member(node.context.member_id)["listings"]:
                 return build_market(tx, catalog)
             return build_shop_page(services, tx, catalog, node.context.member_id) | _list_sellers(catalog)
 
