@@ -113,7 +113,7 @@ async def _plan(
 ) -> TripPlanResponse:
     query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
     shopping = node.services.get(ShoppingService)
-    matches = await shopping.match_list(shopping_list, query, customer_id=excluded_seller)
+    matches = await shopping.match_list(shopping_list, query, customer_id=excluded_seller, departure=trip.departure)
     selected_mode = PlanningMode(request.mode)
     plans = await shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s, customer_id=excluded_seller)
     modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -81,7 +81,11 @@ class ScoredCandidate(Struct, frozen=True):
 class ShoppingListMatcher:
     """Matches shopping list lines against the catalog. Thread-safe; each caller passes its own transaction."""
 
-    def __init__(self, search_service: SearchService) -> None:
+    def __init__(
+        self, search_service: SearchService, is_closed: Callable[[bytes], bool] = lambda _seller: False
+    ) -> None:
+        """*is_closed* takes a seller's ID. The offers of a closed shop are left out."""
+        self._is_closed = is_closed
         self._search_service = search_service
 
     def match_line(
@@ -129,7 +133,9 @@ class ShoppingListMatcher:
         """Search for the readings of a line until one is matched in full, and return the results, best first."""
         hits: dict[int, ScoredCandidate] = {}
         for query in _iter_queries(readings, filters):
-            for product in self._search(tx, structs.replace(query, limit=MAX_FURTHER_CANDIDATES) if hits else query):
+            for product in self._search_open_shops(
+                tx, structs.replace(query, limit=MAX_FURTHER_CANDIDATES) if hits else query
+            ):
                 if product.product_id not in hits and (hit := _score_offer(catalog, readings, product, product.offer)):
                     hits[product.product_id] = hit
             if any(hit.score.is_certain and not hit.score.is_misplaced for hit in hits.values()):
@@ -141,6 +147,17 @@ class ShoppingListMatcher:
                 if hit and hit.score.log_odds > hits[product.product_id].score.log_odds:
                     hits[product.product_id] = hit
         return _rank_hits(list(hits.values()))
+
+    def _search_open_shops(self, tx: Transaction, query: SearchQuery) -> Iterator[ProductHit]:
+        for product in self._search(tx, query):
+            if not self._is_closed(product.offer.member_id):
+                yield product
+            elif offers := self._find_open_offers(tx, product.product_id, structs.replace(query, text="")):
+                yield structs.replace(product, offer=offers[0])
+
+    def _find_open_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> tuple[OfferHit, ...]:
+        offers = self._search_service.find_offers(tx, number, filters)
+        return tuple(offer for offer in offers if not self._is_closed(offer.member_id))
 
     def _search(self, tx: Transaction, query: SearchQuery) -> Sequence[ProductHit]:
         result = self._search_service.search(tx, query)
@@ -182,7 +199,7 @@ class ShoppingListMatcher:
 
     def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
         """Return a product's offers, limited to the cheapest and nearest if there are many."""
-        find = partial(self._search_service.find_offers, tx, number)
+        find = partial(self._find_open_offers, tx, number)
         offers = find(structs.replace(filters, sort=SearchSort.PRICE)) or find(filters)  # Prices may be on request.
         if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
             return offers

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from functools import cache, cached_property, partial
 
 from msgspec.structs import replace
@@ -35,6 +36,7 @@ from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.runtime.module_services import ModuleService
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts.pricing import open_catalog
 
 _BATCH_SIZE = 5
@@ -62,10 +64,16 @@ class ShoppingService(ModuleService[NodeRuntime]):
         self._solving = ClientUsage()
 
     async def match_list(
-        self, shopping_list: ShoppingList, query: SearchQuery, *, customer_id: bytes | None = None
+        self,
+        shopping_list: ShoppingList,
+        query: SearchQuery,
+        *,
+        customer_id: bytes | None = None,
+        departure: datetime | None = None,
     ) -> list[LineMatch]:
         """Return the offers that match each line of a shopping list, at the prices of a customer if one is given.
 
+        Shops that are on holiday now, when they would get the order, or on the day of *departure* are left out.
         Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
         """
         lines = await asyncio.to_thread(shopping_list.parse_lines)
@@ -77,7 +85,12 @@ class ShoppingService(ModuleService[NodeRuntime]):
             for start in range(0, len(lines), _BATCH_SIZE):
                 async with self._reader_slot:
                     matches += await self.node.read(
-                        self._match_batch, shopping_list, lines[start : start + _BATCH_SIZE], query, customer_id
+                        self._match_batch,
+                        shopping_list,
+                        lines[start : start + _BATCH_SIZE],
+                        query,
+                        customer_id,
+                        departure,
                     )
         return matches
 
@@ -147,11 +160,21 @@ class ShoppingService(ModuleService[NodeRuntime]):
         lines: Sequence[ShoppingListLine],
         query: SearchQuery,
         customer_id: bytes | None,
+        departure: datetime | None,
     ) -> list[LineMatch]:
         catalog = open_catalog(tx, self.node.context, self.node.catalog_cache, customer_id)
-        return [
-            self._matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines
-        ]
+
+        @cache
+        def is_on_holiday(seller_id: bytes) -> bool:
+            terms = SellerTerms(tx, self.node.context, seller_id)
+            if (holiday := catalog.get_or_compute(f"holiday {seller_id.hex()}", lambda: terms.holiday)) is None:
+                return False
+            if departure and terms.now_ms < holiday.from_ms:
+                return holiday.first_day <= departure.date() <= holiday.last_day
+            return holiday.includes(terms.now_ms)
+
+        matcher = ShoppingListMatcher(self._search_service, is_on_holiday)
+        return [matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines]
 
     def _build_trip_problem(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
         catalog = CatalogReader(tx, self.node.context, self.node.catalog_cache)
@@ -170,8 +193,8 @@ class ShoppingService(ModuleService[NodeRuntime]):
         )
 
     @cached_property
-    def _matcher(self) -> ShoppingListMatcher:
-        return ShoppingListMatcher(SearchService(self.node.indexer, self.node.context))
+    def _search_service(self) -> SearchService:
+        return SearchService(self.node.indexer, self.node.context)
 
 
 def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSeller:

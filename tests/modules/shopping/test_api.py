@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from coopnode.modules.shopping.schemas import LinePreferenceInput, ListMatchRequ
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.catalog.models import SearchQuery
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.shipping.rpc_schemas import SetHoliday
 from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node, wait_until
@@ -56,6 +58,20 @@ async def test_trip_planning(shop: RunningNode) -> None:
     assert (first.subtotal and first.subtotal.minor, len(first.stops)) == (340 + 1_098, 2), "this flour is on the route"
     assert first.departure == "2027-03-12T09:00"
     assert [(missing.line, missing.reason) for missing in first.missing] == [("printer toner", "no_offer")]
+
+
+async def test_shop_on_holiday_is_not_chosen(shop: RunningNode) -> None:
+    drill = {"title": "Drill", "price_minor": 10_000, "currency": "EUR"}
+    await shop.perform(rpc(AddListing), sku="drill", listing=drill, quantity_milli=5_000)
+    await shop.wait_for_index()
+    today = datetime.fromtimestamp(shop.node.context.env.now_ms() / 1_000, UTC).date()
+    later = today + timedelta(days=7)
+    for first_day, is_open_now in ((later, True), (today - timedelta(days=1), False)):
+        await shop.node.execute(SetHoliday(str(first_day), str(later)))
+        assert (await shop.post(SHOPPING_LIST_MATCH, ListMatchRequest(text="drill"))).found == is_open_now
+        trip = TripPlanRequest(text="drill", near="47.005,8.305", departure=f"{later}T09:00")
+        (missing,) = (await shop.post(SHOPPING_LIST_PLAN, trip)).plans[0].missing
+        assert missing.reason == "no_offer"
 
 
 async def test_plan_adds_the_tax_on_net_prices(shop: RunningNode) -> None:

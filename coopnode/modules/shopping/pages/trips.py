@@ -170,7 +170,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             near=trip.start, criteria=trip_form.criteria, excluded_seller=await auth.get_buyer_id(request)
         )
         customer_id = await find_customer_id(node, request)
-        matches = await service.match_list(shopping_list, query, customer_id=customer_id)
+        matches = await service.match_list(shopping_list, query, customer_id=customer_id, departure=trip.departure)
         solver_time_s = GUEST_SOLVER_S if trip_form["optimize"] else 0
         plans = await service.plan_trip(matches, trip, trip_form.mode, solver_time_s, customer_id=customer_id)
         return _PlannedTrips(shopping_list, start, trip, plans, plans[trip_form.mode])
