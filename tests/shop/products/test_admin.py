@@ -204,3 +204,14 @@ async def test_bulk_action_asks_for_its_value_and_reports_failures(member: Admin
     await member.post_form(f"{LIST}/bulk/set_stock", value="2", **fields)
     await member.node.perform(rpc(SetStock), sku="r", quantity_milli=6_000)
     assert "Low stock 1 View all : Low stock Hammer h 2 in stock" in parse_page(await member.get("/admin")).text
+
+
+async def test_every_answer_shows_the_old_and_the_new_stock(member: AdminSession) -> None:
+    await member.node.publish(listing_record("h", "Hammer", price_minor=1_000, currency="EUR"))
+    await member.node.perform(rpc(SetStock), sku="h", quantity_milli=30_000)
+    for path, change in (("quantity", "30 → 35"), ("bulk/set_stock", "35 → 40")):
+        response = await member.post_form(f"{LIST}/{path}", sku="h", quantity="+5", value="+5", confirmed="1")
+        assert f"Hammer: {change}" in (await member.get(response.headers["Location"])).text
+    partly = await member.post_form(f"{LIST}/bulk/set_stock", sku="h\ngone", value="-1", confirmed="1")
+    assert "Hammer: 40 → 39" in partly.text
+    assert "Hammer: 39 → 37" in (await submit(member, await member.get(f"{EDITOR}?sku=h"), quantity0="-2")).text
