@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
+from urllib.parse import urlsplit
 
 from msgspec import structs
 
@@ -688,6 +689,9 @@ class NodeContext:
         fields |= versions.build_report(self.require_coop().state)
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
+        site = self.config.public_url.rstrip("/")
+        if self.config.hosting_url and site and not urlsplit(site).path:  # A path is part of the host's site.
+            fields["site"] = site
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
             statement = statements.decode_statement(item.data)
             if statement.kind == statements.CONTACT and statement.fields == fields:

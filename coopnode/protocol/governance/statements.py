@@ -133,6 +133,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         },
         optional={
             "replica": validation.text(1, limits.MAX_REPLICA_BYTES),
+            "site": _validate_endpoint,  # where a hosted shop, which has no endpoints, serves its pages
             "software": validation.text(1, 32),
             **dict.fromkeys(("former", "suspended"), validation.array(_MEMBER, 0, limits.MAX_REPORTED_MEMBERS)),
             "encryption_key": _HASH,

@@ -34,13 +34,13 @@ def get_home_site(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, se
     """Return a seller's own site, or else that of their host or first relay that has one, or else this site."""
     own_id = node.context.member_id
     here = HomeSite(own_id.hex(), get_site_url(node))
-    if seller_id == own_id:
+    if seller_id == own_id and not node.context.config.hosting_url:
         return here
 
     def find() -> HomeSite | None:
         load_contact = cache(partial(get_contact, tx))
         for member_id in (seller_id, *list_relays(load_contact(seller_id))):
-            if member_id == own_id:
+            if member_id == own_id and not node.context.config.hosting_url:
                 break
             if catalog.visibility.shows_member(member_id) and (url := _find_site(load_contact(member_id), here.url)):
                 return HomeSite(member_id.hex(), url)
@@ -51,9 +51,10 @@ def get_home_site(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, se
 
 def _find_site(contact: SignedStatement | None, own_url: str) -> str | None:
     """Return the first of a member's addresses that a visitor of *own_url* can open."""
-    if contact is None or contact.fields.get("circuit_relays"):
+    if contact is None:
         return None
-    for origin in filter(None, map(get_origin, list_endpoints(contact))):
+    endpoints = [] if contact.fields.get("circuit_relays") else list_endpoints(contact)
+    for origin in filter(None, map(get_origin, [contact.fields.get("site", ""), *endpoints])):
         kind = classify_url(origin)
         if kind is AddressKind.PUBLIC:
             # A bare IP address is a port that a router has opened for peers. It may change, and may serve no pages.

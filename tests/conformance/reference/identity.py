@@ -290,6 +290,7 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     "contact": {
         "replica": text_field(1, 16),
         "circuit_relays": array_of(0, 3, MEMBER),
+        "site": text_field(1, 256, ("http://", "https://")),
         "encryption_key": KEY,
         "former": array_of(0, 200, MEMBER),
         "suspended": array_of(0, 200, MEMBER),

@@ -546,6 +546,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
             (["https://" + "a" * 249], "out_of_range"),
             ("https://a", "wrong_shape"),
         ],
+        "site": [("https://mill.example", "ok"), ("javascript:x", "out_of_range"), (1, "wrong_shape")],
         "circuit_relays": [([bytes(20)] * 3, "ok"), ([bytes(20)] * 4, "out_of_range"), ([bytes(19)], "wrong_shape")],
         "relays": [([bytes(20)] * 4, "out_of_range"), ([bytes(19)], "wrong_shape")],
     },

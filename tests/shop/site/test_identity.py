@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
+from unittest.mock import Mock
 
 import aiohttp
 import pytest
@@ -16,9 +18,13 @@ from coopnode.common import i18n
 from coopnode.common.unit_names import find_unit_code, get_unit_name
 from coopnode.common.units import UNITS_BY_CODE
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.fields import parse_unit_name
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT, encode_record
 from coopnode.shop.products import placeholders
+from coopnode.shop.products.home_sites import get_home_site
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
@@ -120,6 +126,27 @@ async def test_product_has_one_home(coop: LocalCoop, address: str, is_site: bool
         assert (f'<a href="{address}{path}"' in html) == is_site
         for sitemap in ("/sitemap.xml", "/sitemap/pages.xml"):
             assert (seller in (await node.get(sitemap)).text) != is_site
+
+
+@pytest.mark.parametrize(
+    ("address", "home"),
+    [
+        ("https://store.mill.example", "https://store.mill.example"),
+        ("https://mill.example/t/store", "https://mill.example"),
+    ],
+)
+def test_hosted_shop_and_its_host_name_the_same_home(coop: LocalCoop, address: str, home: str) -> None:
+    host, tenant = (shop.context for shop in coop.shops)
+    host.config = replace(host.config, public_url="https://mill.example")
+    tenant.config = replace(tenant.config, public_url=address, hosting_url=host.config.public_url)
+    host.write(host.publish_contact, [host.config.public_url])
+    tenant.write(tenant.publish_contact, [], {"relays": [host.member_id], "circuit_relays": [host.member_id]})
+    coop.sync()
+
+    def find_home(tx: Transaction, context: NodeContext) -> str:
+        return get_home_site(tx, Mock(context=context), CatalogReader(tx, context), tenant.member_id).url
+
+    assert [context.write(find_home, context) for context in (host, tenant)] == [home, home]
 
 
 def test_placeholders_differ_by_kind_of_product() -> None:
