@@ -21,7 +21,7 @@ MANIFEST = Manifest(
     priority=-1,
     slots={
         "product_form_links": "The product editor, for staff with `products:read`.",
-        "member_sections": "A seller's page, above their products.",
+        "member_sections": "A seller's page above their products, for everyone.",
         "member_details": "A seller's page, for everyone.",
         "offer_badges": "An offer on a product page, for everyone.",
         "offer_actions": "An offer on a product page, only for staff with `products:write`.",

@@ -27,7 +27,7 @@ TYPES_BY_VALIDATOR = {
     "validate_currency": str,
     "validate_region": str,
 }
-UNVALIDATED_FIELDS: dict[type, set[str]] = {QuotedPayment: {"check", "national_account"}}
+UNVALIDATED_FIELDS: dict[type, set[str]] = {QuotedPayment: {"at_door", "check", "national_account"}}
 """Release 0.3 accepts any value for these, so a newer node must too."""
 
 

@@ -138,7 +138,7 @@ async def test_product_has_one_home(coop: LocalCoop, address: str, is_site: bool
 def test_hosted_shop_and_its_host_name_the_same_home(coop: LocalCoop, address: str, home: str) -> None:
     host, tenant = (shop.context for shop in coop.shops)
     host.config = replace(host.config, public_url="https://mill.example")
-    tenant.config = replace(tenant.config, public_url=address, hosting_url=host.config.public_url)
+    tenant.config = replace(tenant.config, public_url=address, hosted_by=host.config.public_url)
     host.write(host.publish_contact, [host.config.public_url])
     tenant.write(tenant.publish_contact, [], {"relays": [host.member_id], "circuit_relays": [host.member_id]})
     coop.sync()
