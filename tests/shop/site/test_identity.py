@@ -15,9 +15,9 @@ import pytest
 from PIL import Image
 
 from coopnode.common import i18n
+from coopnode.common.features import get_modules
 from coopnode.common.unit_names import find_unit_code, get_unit_name
 from coopnode.common.units import UNITS_BY_CODE
-from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.fields import parse_unit_name
 from coopnode.node.state.context import NodeContext
@@ -27,7 +27,6 @@ from coopnode.shop.products import placeholders
 from coopnode.shop.products.home_sites import get_home_site
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
-from tests.support.rpc import rpc
 from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, running_node
 
@@ -77,7 +76,8 @@ async def test_storefront_with_the_shops_name_lends_its_look(coop: LocalCoop) ->
 async def test_address_shows_the_sections_of_the_own_storefront(coop: LocalCoop) -> None:
     mill = coop.shops[0]
     section = {"name": "Baking day", "items": [[mill.context.member_id, "rye", 2, "<Our best>"]]}
-    mill.run_operation(rpc(SetStorefront), name="Mill", color="#8a5a10")
+    mill.context.write(lambda tx: tx.modules.enable(get_modules()["storefronts"]))
+    mill.publish_records([(STOREFRONT, b"mill", encode_record(STOREFRONT, b"mill", {"name": "Mill", "color": 1}))])
     mill.publish_records([(SECTION, b"mill/baking", encode_record(SECTION, b"mill/baking", section))])
     async with running_node(mill) as node:
         home = parse_page(await node.get("/"))
