@@ -245,14 +245,6 @@ class CatalogReader:
         """Load listings, given as (member ID, SKU), in one round trip. Call it before reading many of them."""
         remote_catalogs.prefetch_listings(self._tx, keys)
 
-    def prefetch_sellers(self, member_ids: Iterable[bytes]) -> None:
-        """Open several sellers' catalogs in one statement. Call it before reading a listing of each."""
-        uncached = {member_id for member_id in member_ids if member_id not in self._cache.sellers}
-        if missing := sorted(filter(self._may_sell, uncached)):
-            for member_id, state in self._tx.catalogs.get_streams(missing, STREAM_PUBLIC).items():
-                if state.head is not None:
-                    self._cache.sellers[member_id] = _ShownSeller(state, _parse_head(state.head))
-
     def get_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Return a listing with its stock, or None if it is missing, invalid or hidden."""
         cache_key = (member_id, sku)
@@ -517,15 +509,12 @@ class CatalogReader:
         """Return a member's stored catalog, or None if there is none or the member may not sell here."""
         if (seller := self._cache.sellers.get(member_id)) is not None:
             return seller
-        if self._may_sell(member_id):
+        coop = self._context.coop
+        if coop and coop.state.is_member(member_id) and self.visibility.shows_member(member_id):
             state = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
             if state is not None and state.head is not None:
                 seller = self._cache.sellers[member_id] = _ShownSeller(state, _parse_head(state.head))
         return seller
-
-    def _may_sell(self, member_id: bytes) -> bool:
-        coop = self._context.coop
-        return coop is not None and coop.state.is_member(member_id) and self.visibility.shows_member(member_id)
 
     def _load_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""

@@ -255,8 +255,14 @@ class CatalogTable(Table):
     def prefetch_listings(self, listings: Iterable[tuple[bytes, str]]) -> None:
         """Prefetch listings, given as (member ID, SKU), and their stock for the current read transaction.
 
-        Saves PostgreSQL round trips.
+        Saves PostgreSQL round trips, and on SQLite a statement for each seller.
         """
+        listings = list(listings)
+        if isinstance(self._db, CachingConnection) and self._data_version is not None:
+            sellers = {member_id for member_id, _sku in listings}
+            if missing := sorted(seller for seller in sellers if StreamId(seller, STREAM_PUBLIC) not in self._states):
+                for state in self.get_streams(missing, STREAM_PUBLIC).values():
+                    self._states[state.stream] = state
         self._prefetcher.prefetch(
             (StreamId(member_id, STREAM_PUBLIC), collection, key)
             for member_id, sku in listings

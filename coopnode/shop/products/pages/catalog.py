@@ -337,7 +337,6 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
 
     `near`, the buyer's location, is added to each card's link.
     """
-    catalog.prefetch_sellers(product.offer.member_id for product in results.products)
     return _format_cards(catalog, results.products, near)
 
 
