@@ -69,7 +69,7 @@ def _build_part(
     else:
         items, current = _estimate(tx, context, standing, draft, customer_id)
     wanted = standing.get_delivery_date(draft, day, schedule)
-    holiday = SellerTerms(tx, context, draft.seller).holiday
+    holidays = SellerTerms(tx, context, draft.seller).holidays
     return StandingPartView(
         member=draft.seller.hex(),
         member_name=CatalogReader(tx, context).get_member_name(draft.seller),
@@ -82,7 +82,7 @@ def _build_part(
         or date.fromisoformat(wanted) in schedule.list_open_days(standing.get_order_time_ms(day)),
         weekdays=() if schedule is None else schedule.weekdays,
         weekday=date.fromisoformat(wanted).isoweekday() if wanted else 0,
-        holiday=holiday if holiday and holiday.includes(standing.get_order_time_ms(day)) else None,
+        holiday=next((holiday for holiday in holidays if holiday.includes(standing.get_order_time_ms(day))), None),
         agreed_total=agreed,
         current_total=current,
         needs_consent=current is not None

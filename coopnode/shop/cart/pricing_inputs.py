@@ -30,7 +30,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.shop.orders.customer_accounts import CustomerContract, get_accounts
-from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holiday
+from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holidays
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions, follows_eu_rules
 from coopnode.shop.taxes.models import TAX_RATE_KIND, TaxOrigin
 from coopnode.shop.taxes.places import find_origin
@@ -119,10 +119,20 @@ class SellerTerms:
         return self.is_for_staff or shipping_terms.NO_PICKUP_KEY not in self._policies
 
     @cached_property
-    def holiday(self) -> ShopHoliday | None:
-        """The seller's latest holiday, which may be over."""
+    def holidays(self) -> list[ShopHoliday]:
+        """The seller's holidays, earliest first. Some may be over."""
         key = HOLIDAY_KIND.encode()
-        return parse_holiday(try_decode_record(POLICY, key, self._policies.get(key)))
+        return parse_holidays(try_decode_record(POLICY, key, self._policies.get(key)))
+
+    @property
+    def remaining_holidays(self) -> list[ShopHoliday]:
+        """The current and coming holidays."""
+        return [holiday for holiday in self.holidays if self.now_ms < holiday.until_ms]
+
+    @property
+    def holiday(self) -> ShopHoliday | None:
+        """The current holiday, or else the next."""
+        return next(iter(self.remaining_holidays), None)
 
     @property
     def is_on_holiday(self) -> bool:

@@ -35,12 +35,10 @@ _WITHOUT_PLACE = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTE
 
 
 def load_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:
-    """Like `load_published_schedules`, but closed during the seller's holiday."""
+    """Like `load_published_schedules`, but closed during the seller's holidays."""
     published = load_published_schedules(terms)
-    if terms.holiday is None or terms.holiday.until_ms <= terms.now_ms:
-        return published
-    period = (terms.holiday.first_day, terms.holiday.last_day)
-    return {name: replace(schedule, closed=(*schedule.closed, period)) for name, schedule in published.items()}
+    periods = [(holiday.first_day, holiday.last_day) for holiday in terms.remaining_holidays]
+    return {name: replace(schedule, closed=(*schedule.closed, *periods)) for name, schedule in published.items()}
 
 
 def load_published_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:

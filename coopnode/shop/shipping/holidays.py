@@ -1,4 +1,4 @@
-"""A shop's holiday, published as a `policy` record (protocol/spec/orders.md, section 2.6)."""
+"""A shop's holidays, published as a `policy` record (protocol/spec/orders.md, section 2.6)."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from coopnode.protocol.durations import DAY_MS
 
 HOLIDAY_KIND = "holiday"
 """The record's kind, and its key."""
+MAX_HOLIDAYS = 20
 MAX_MESSAGE_CHARS = 200
 NOTICE_MS = 14 * DAY_MS
 _ARRANGED_FIELDS = frozenset({"group_buy", "for_group_buy", "offer", "rfq"})
@@ -35,6 +36,10 @@ class ShopHoliday(msgspec.Struct, frozen=True):
         """Return whether the shop is closed at a time."""
         return self.from_ms <= time_ms < self.until_ms
 
+    def includes_day(self, day: str) -> bool:
+        """Return whether the shop is closed on a day, given as YYYY-MM-DD."""
+        return str(self.first_day) <= day <= str(self.last_day)
+
     def is_announced(self, now_ms: int) -> bool:
         """Return whether pages mention it, which they do a little in advance."""
         return self.from_ms - NOTICE_MS <= now_ms < self.until_ms
@@ -53,8 +58,9 @@ class ShopHoliday(msgspec.Struct, frozen=True):
         )
 
 
-def parse_holiday(record: Mapping[str, object] | None) -> ShopHoliday | None:
-    """Return the holiday in a `policy` record, or None if it is missing or malformed."""
+def parse_holidays(record: Mapping[str, object] | None) -> list[ShopHoliday]:
+    """Return the holidays in a `policy` record, earliest first; none if it is missing or malformed."""
     with suppress(msgspec.ValidationError):
-        return msgspec.convert((record or {}).get(HOLIDAY_KIND), ShopHoliday)
-    return None
+        holidays = msgspec.convert((record or {}).get("holidays"), list[ShopHoliday])
+        return sorted(holidays[:MAX_HOLIDAYS], key=lambda holiday: holiday.from_ms)
+    return []

@@ -26,13 +26,14 @@ from coopnode.node.state.own_records import omit_empty
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import POLICY
+from coopnode.shop.buyers.guests.expiry import AFTER_HOLIDAY_MS
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.addresses import parse_postcode
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping import delivery_days, schedules
 from coopnode.shop.shipping import rpc_schemas as schemas
-from coopnode.shop.shipping.holidays import HOLIDAY_KIND, MAX_MESSAGE_CHARS, ShopHoliday
+from coopnode.shop.shipping.holidays import HOLIDAY_KIND, MAX_HOLIDAYS, MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
@@ -115,7 +116,8 @@ def list_shipping_methods(
 def set_delivery_days(tx: Transaction, context: NodeContext, request: schemas.SetDeliveryDays) -> PublishResult:
     """Create or replace a shipping method's schedule. Existing orders keep their days."""
     terms = SellerTerms(tx, context, context.member_id)
-    if request.method not in (methods := _list_methods(terms)):
+    methods = _list_methods(terms)
+    if (method := _find_method(request.method, methods)) is None:
         raise InvalidInputError(
             "'{name}' is not an available shipping method: {choices}.",
             name=truncate_input(request.method),
@@ -144,15 +146,16 @@ def set_delivery_days(tx: Transaction, context: NodeContext, request: schemas.Se
         request.capacity,
         _parse_periods(request.closed),
     )
-    delivery_days.publish_schedule(tx, context, request.method, schedule)
+    delivery_days.publish_schedule(tx, context, method, schedule)
     return PublishResult(get_publication_status(tx, context))
 
 
 def remove_delivery_days(tx: Transaction, context: NodeContext, request: schemas.RemoveDeliveryDays) -> PublishResult:
     """Offer a shipping method without fixed days again."""
-    if request.method not in delivery_days.load_schedules(SellerTerms(tx, context, context.member_id)):
+    scheduled = list(delivery_days.load_schedules(SellerTerms(tx, context, context.member_id)))
+    if (method := _find_method(request.method, scheduled)) is None:
         raise NotFoundError("'{name}' has no fixed days.", name=truncate_input(request.method))
-    delivery_days.publish_schedule(tx, context, request.method, None)
+    delivery_days.publish_schedule(tx, context, method, None)
     return PublishResult(get_publication_status(tx, context))
 
 
@@ -198,6 +201,12 @@ def _list_methods(terms: SellerTerms) -> list[str]:
     return [*sorted({method.name or "delivery" for method in terms.list_shipping_methods()}), PICKUP_METHOD_NAME]
 
 
+def _find_method(text: str, methods: Sequence[str]) -> str | None:
+    if text in methods:
+        return text
+    return next((method for method in methods if method.casefold() == text.casefold()), None)
+
+
 def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
     periods = set()
     for text in texts:
@@ -221,39 +230,55 @@ def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
 
 
 def get_holiday(tx: Transaction, context: NodeContext, _request: object = None) -> schemas.HolidayView:
-    """Return the holiday unless it is over."""
-    holiday = SellerTerms(tx, context, context.member_id).holiday
-    if holiday is None or holiday.until_ms <= context.env.now_ms():
-        return schemas.HolidayView(get_publication_status(tx, context), None, [])
+    """Return the holidays that are not over."""
+    holidays = SellerTerms(tx, context, context.member_id).remaining_holidays
     days = {row.date for row in tx.table(OrderTable).count_open_by_day()}
-    booked = sorted(day for day in days if str(holiday.first_day) <= day <= str(holiday.last_day))
-    return schemas.HolidayView(get_publication_status(tx, context), holiday, booked)
+    booked = sorted(day for day in days if any(holiday.includes_day(day) for holiday in holidays))
+    return schemas.HolidayView(get_publication_status(tx, context), holidays, booked)
 
 
 def set_holiday(tx: Transaction, context: NodeContext, request: schemas.SetHoliday) -> schemas.HolidayView:
-    """Publish a holiday in place of any other. Existing orders keep their days."""
+    """Add a holiday, or change the message of one with the same days. Existing orders keep their days."""
     first_day = parse_date(request.first_day, "first_day")
     last_day = parse_date(request.last_day, "last_day")
     message = " ".join(request.message.split())
     if len(message) > MAX_MESSAGE_CHARS:
         raise InvalidInputError("Shorten your note to {limit} characters.", limit=MAX_MESSAGE_CHARS)
-    zone_name = context.config.time_zone or get_default_zone(SellerTerms(tx, context, context.member_id))
+    terms = SellerTerms(tx, context, context.member_id)
+    zone_name = context.config.time_zone or get_default_zone(terms)
     zone = find_zone(zone_name) or context.config.zone
     from_ms, until_ms = parse_period_ms(request.first_day, request.last_day, zone, context.env.now_ms())
-    return _publish_holiday(tx, context, ShopHoliday(first_day, last_day, from_ms, until_ms, message))
+    others = [
+        holiday
+        for holiday in terms.holidays
+        if (holiday.first_day, holiday.last_day) != (first_day, last_day)
+        and terms.now_ms < holiday.until_ms + AFTER_HOLIDAY_MS
+    ]
+    if len(others) >= MAX_HOLIDAYS:
+        raise InvalidInputError("Enter at most {limit} closed dates or periods.", limit=MAX_HOLIDAYS)
+    return _publish_holidays(tx, context, [*others, ShopHoliday(first_day, last_day, from_ms, until_ms, message)])
 
 
-def remove_holiday(tx: Transaction, context: NodeContext, _request: schemas.RemoveHoliday) -> schemas.HolidayView:
-    """Take orders again."""
+def remove_holiday(tx: Transaction, context: NodeContext, request: schemas.RemoveHoliday) -> schemas.HolidayView:
+    """End or cancel a holiday. Raises InvalidInputError if it is unclear which."""
     terms = SellerTerms(tx, context, context.member_id)
-    if terms.holiday is None or terms.now_ms < terms.holiday.from_ms:
-        return _publish_holiday(tx, context, None)
+    remaining = terms.remaining_holidays
+    if request.first_day:
+        first_day = parse_date(request.first_day, "first_day")
+        ending = [holiday for holiday in remaining if holiday.first_day == first_day]
+    else:
+        ending = [holiday for holiday in remaining if holiday.includes(terms.now_ms) or len(remaining) == 1]
+    if remaining and not ending:
+        choices = ", ".join(str(holiday.first_day) for holiday in remaining)
+        raise InvalidInputError("Choose a holiday by its first day (--first-day): {choices}.", choices=choices)
+    kept = [holiday for holiday in terms.holidays if holiday not in ending]
     # One that has begun is cut short, because it still keeps unpaid orders from expiring at once.
-    return _publish_holiday(tx, context, replace(terms.holiday, until_ms=min(terms.holiday.until_ms, terms.now_ms)))
+    kept += [replace(holiday, until_ms=terms.now_ms) for holiday in ending if holiday.includes(terms.now_ms)]
+    return _publish_holidays(tx, context, kept)
 
 
-def _publish_holiday(tx: Transaction, context: NodeContext, holiday: ShopHoliday | None) -> schemas.HolidayView:
-    record = None if holiday is None else {"kind": HOLIDAY_KIND, HOLIDAY_KIND: to_builtins(holiday)}
+def _publish_holidays(tx: Transaction, context: NodeContext, holidays: list[ShopHoliday]) -> schemas.HolidayView:
+    record = {"kind": HOLIDAY_KIND, "holidays": to_builtins(holidays)} if holidays else None
     own_records.publish_records(tx, context, [(POLICY, HOLIDAY_KIND.encode(), record)])
     return get_holiday(tx, context)
 

@@ -155,11 +155,11 @@ class RemoveDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.remove"):
 
 
 class HolidayView(PublishResult):
-    """The shop's current or coming holiday."""
+    """The shop's current and coming holidays."""
 
-    holiday: ShopHoliday | None
+    holidays: list[ShopHoliday]
     booked_days: list[str]
-    """Its days that still have open orders."""
+    """Their days that still have open orders."""
 
 
 class GetHoliday(RpcRequest[HolidayView], tag="shipping.holiday"):
@@ -180,6 +180,7 @@ class SetHoliday(RpcRequest[HolidayView], tag="shipping.close"):
 
 
 class RemoveHoliday(RpcRequest[HolidayView], tag="shipping.reopen"):
-    """End or cancel your holiday."""
+    """End or cancel a holiday."""
 
     permission = Permission.SETTINGS_WRITE
+    first_day: Annotated[str, Option("Its first day. Default: the current or only holiday.")] = ""

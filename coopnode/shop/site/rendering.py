@@ -331,8 +331,8 @@ def _follows_eu_law(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, 
 def _find_holiday(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str) -> ShopHoliday | None:
     """Return the current or imminent holiday of a member in hex."""
     terms = SellerTerms(tx, node.context, bytes.fromhex(member))
-    holiday = catalog.get_or_compute(f"holiday {member}", lambda: terms.holiday)
-    return holiday if holiday and holiday.is_announced(terms.now_ms) else None
+    holidays = catalog.get_or_compute(f"holidays {member}", lambda: terms.holidays)
+    return next((holiday for holiday in holidays if holiday.is_announced(terms.now_ms)), None)
 
 
 def render_standalone_page(

@@ -157,6 +157,21 @@ def test_holiday_closes_its_days_and_then_the_shop_on_every_site(shop: OrderEnvi
         assert shop.view_order("bert", shop.buy())["history"][-1]["text"] == automatic_texts.ON_HOLIDAY
     assert run(shop, CreateOrder, items=[{"sku": "salt", "quantity": 1}])["status"] == "accepted"
     set_time(shop, "2027-03-08 12:00Z")
-    assert run(shop, RemoveHoliday)["holiday"] is None
+    assert run(shop, RemoveHoliday)["holidays"] == []
     assert list_published_days(shop)[0] == NEXT_TUESDAY
     assert shop.view_order("anna", unpaid)["expires_at_ms"] >= to_ms("2027-03-15 12:00Z")
+
+
+def test_several_holidays_are_kept_and_canceled_one_by_one(shop: OrderEnvironment) -> None:
+    for day in (FRIDAY, TUESDAY, TUESDAY):
+        run(shop, SetHoliday, first_day=day, last_day=day)
+    assert list_published_days(shop)[0] == NEXT_TUESDAY
+    with pytest.raises(NodeError, match=f": {TUESDAY}, {FRIDAY}"):
+        run(shop, RemoveHoliday)
+    run(shop, RemoveHoliday, first_day=FRIDAY)
+    assert list_published_days(shop)[0] == FRIDAY
+
+
+def test_method_is_found_in_any_case(shop: OrderEnvironment) -> None:
+    set_days(shop, method="PARCEL", weekdays=[5])
+    assert list_published_days(shop)[0] == FRIDAY

@@ -51,9 +51,9 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
     at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
     if grace_period.may_be_outdated(tx, context.publisher, now_ms):
         at_ms = max(at_ms, now_ms + grace_period.COMPARISON_MS)
-    holiday = SellerTerms(tx, context, context.member_id).holiday
-    if holiday is not None and holiday.from_ms <= expiry.at_ms:
-        at_ms = max(at_ms, holiday.until_ms + AFTER_HOLIDAY_MS)
+    for holiday in SellerTerms(tx, context, context.member_id).holidays:
+        if holiday.from_ms <= at_ms:
+            at_ms = max(at_ms, holiday.until_ms + AFTER_HOLIDAY_MS)
     return OrderExpiry(at_ms, expiry.message)
 
 

@@ -146,7 +146,10 @@ def _parse_days(text: str) -> tuple[int, int]:
 
 
 def _print_holiday(view: rpc_schemas.HolidayView) -> None:
-    output.print_line(str(view.holiday.describe("Your shop")) if view.holiday else "Your shop is open.")
+    for holiday in view.holidays:
+        output.print_line(str(holiday.describe("Your shop")))
+    if not view.holidays:
+        output.print_line("Your shop is open.")
     for day in view.booked_days:
         output.print_line(f"{day} still has orders. Move them with `coopnode order bulk move --date {day} --to DAY`.")
     output.print_publication_status(view.publication)
