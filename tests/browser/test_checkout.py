@@ -126,7 +126,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
     await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(2)
-    await expect(page.get_by_text("The seller is currently offline")).to_be_visible()
+    await expect(page.get_by_text("will confirm later")).to_be_visible()
     await expect(
         page.get_by_text("This order will be placed automatically once all other sellers have confirmed.")
     ).to_be_visible()

@@ -393,7 +393,7 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.ACCEPT: ({"number": _SHORT_TEXT}, {"lines": _LINES, "text": _TEXT}),
     OrderEventKind.REJECT: ({"reason": validation.text(1, 500)}, {}),
-    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "reason": validation.text(1, 500)}),
+    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "reason": validation.text(1, 500), "restock": validation.boolean}),
     OrderEventKind.AMEND: (
         {"total_minor": _MINOR},
         {

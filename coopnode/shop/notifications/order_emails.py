@@ -113,7 +113,7 @@ def _load_view(tx: Transaction, context: NodeContext, row: OrderRow) -> OrderVie
 
 def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
-    if event.side is not OrderSide.SELLER or order.is_expired or not order.number:
+    if event.side is not OrderSide.SELLER or order.is_expired:
         return ""
     if day := get_new_day(event):
         return _("Your order has been moved to {day}.", day=i18n.format_day(day))
@@ -204,6 +204,8 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     heading = _("Order {number}", number=order.number) if order.number else _("Order")
     if order.side == OrderSide.BUYER or not order.for_guest:
         heading += f" · {order.member_name}"
+    elif order.customer.name:
+        heading += f" · {order.customer.name}"
     payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
     status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
     lines = [_("Order reference {reference}", reference=order.reference), status, remark]
@@ -273,7 +275,10 @@ def _describe_payment(order: OrderView) -> Iterator[str]:
     payment = order.payment
     method = order.payment.method
     if method is not None:
-        description = payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+        is_settled = payment.status in ("paid", "refund_due", "refunded")
+        description = payment_views.describe_payment_method(
+            method.name, method.kind, None if is_settled else method.due_days
+        )
         yield format_row(_("Payment method"), description)
         yield method.text
     if payment.amount_due is None or order.side == OrderSide.SELLER:

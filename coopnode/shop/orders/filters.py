@@ -65,15 +65,8 @@ def explain_status(order: CheckoutOrderView) -> str:
     if any(message.has_left and message.attempts for message in order.pending_messages):
         return _("{name} has left the co-op and may never get this. Contact them directly.", name=order.member_name)
     undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
-    if any(message.is_cut_off for message in undelivered):
-        return _(
-            "This site is cut off from the other shops. Your order is queued and will be delivered automatically "
-            "when the connection is back."
-        )
-    if any(message.attempts for message in undelivered):
-        return _(
-            "The seller is currently offline. Your order will be delivered to them automatically when they are back."
-        )
+    if any(message.is_cut_off or message.attempts for message in undelivered):
+        return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
     if order.pending_amendment is not None:
         return _("The seller has proposed a change. Please review it.")
     if order.has_limit_lapsed:

@@ -28,7 +28,9 @@ from coopnode.protocol.messaging.messages import decode_direct_message
 from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.cart.pricing_inputs import require_orderable
 from coopnode.shop.invoices import archive, issuing
 from coopnode.shop.invoices.bank_accounts import identify_account
@@ -36,13 +38,13 @@ from coopnode.shop.invoices.rpc_schemas import BillingDetails
 from coopnode.shop.invoices.settings import ACCOUNT_DETAIL, get_detail_key
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, handlers, hooks, seller_automation, sending, views
+from coopnode.shop.orders import automatic_texts, buyer_automation, handlers, hooks, seller_automation, sending, views
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
-from coopnode.shop.orders.tables.orders import SORT_ORDERS, OrderFilter, OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.methods import is_suspect_account
@@ -162,18 +164,21 @@ def select_sales(
     request: schemas.OrderQuery,
     statuses: Sequence[OrderStatus] = tuple(OrderStatus),
     limit: int = MAX_ORDER_ROWS,
+    *,
+    truncate: bool = False,
 ) -> list[OrderRow]:
     """Return all matching sales with one of *statuses*, oldest first.
 
-    Raises InvalidInputError beyond *limit*, because nobody would notice that a list is incomplete.
+    Raises InvalidInputError beyond *limit* unless *truncate*, because nobody would notice that a list is incomplete.
     """
     order_filter = build_order_filter(tx, CatalogReader(tx, context), request, context.env.now_ms())
     allowed = tuple(status.value for status in statuses if status in (order_filter.statuses or statuses))
     if not allowed or request.side != OrderSide.SELLER:
         return []
     rows = tx.table(OrderTable).search(msgspec.structs.replace(order_filter, statuses=allowed), limit + 1, sort="date")
-    _check_count(len(rows), limit)
-    return rows
+    if not truncate:
+        _check_count(len(rows), limit)
+    return rows[:limit]
 
 
 def _check_count(count: int, limit: int) -> None:
@@ -241,8 +246,25 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
         check_version(load_order(tx, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
         require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
-    send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
+    if kind is OrderEventKind.ACCEPT_AMENDMENT and request.side == OrderSide.SELLER:
+        _record_consent(mailbox, row.thread_id, request.data)
+    else:
+        send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
+
+
+def _record_consent(mailbox: MessageBox, thread_id: bytes, fields: Mapping[str, Any]) -> None:
+    """Accept a change for a guest of this site, for whom this node signs anyway. Raises InvalidInputError.
+
+    The comment tells the guest, and keeps the signed history from passing the staff's word off as theirs.
+    """
+    guest = mailbox.tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    # A company has its own rules on who may spend how much.
+    if guest is None or guest_hooks.find_business_checkout.run_until_result(mailbox.tx, guest.cart_id or b""):
+        raise InvalidInputError("Only this customer can accept the change. Withdraw it to go on without it.")
+    send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, fields)
+    notice = {"text": automatic_texts.CONSENT_RECORDED}
+    send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.COMMENT, notice)
 
 
 def require_payment(order: OrderState, shipment_number: object = None) -> None:
@@ -492,6 +514,9 @@ def _get_default_fields(
             if fields.get("currency", order.currency) != order.currency:
                 raise InvalidInputError("Enter the amount in {currency}.", currency=fields["currency"])
             return {"amount_minor": _get_default_amount(order, kind)}
+        case OrderEventKind.CANCEL if not fields.get("restock", True):
+            goods = ((n, line) for n, line in enumerate(order.lines) if not is_deposit(line.quoted))
+            return {"lines": [[n, encode_decimal(line.unfulfilled)] for n, line in goods if line.unfulfilled]}
         case OrderEventKind.RECEIVE_RETURN:
             rows = [[n, encode_decimal(line.returning)] for n, line in enumerate(order.lines) if line.returning]
             if not rows and "lines" not in fields:

@@ -28,7 +28,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits as guest_limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
@@ -282,14 +282,21 @@ def _get_committed_quantities(order: OrderState) -> Counter[str]:
 
 
 def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
-    """Return what an order has taken from stock per SKU, in thousandths: its goods, less restocked returns."""
+    """Return what an order has taken from stock per SKU, in thousandths, including what was not restocked."""
     restocked = (
         order.lines[number].quoted | {"quantity": quantity}
         for event in iter_events(order, OrderEventKind.RECEIVE_RETURN)
         if event.body.get("restock", True)
         for number, quantity in event.body["lines"]
     )
-    return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
+    missing = (
+        order.lines[number].quoted | {"quantity": quantity}
+        for event in iter_events(order, OrderEventKind.CANCEL)
+        if event.side is OrderSide.SELLER and not event.body.get("restock", True)
+        for number, quantity in event.body.get("lines", ())
+    )
+    taken = _get_committed_quantities(order) + Counter(_sum_quantities_milli(missing))
+    return taken - Counter(_sum_quantities_milli(restocked))
 
 
 def _get_reservation_expiry(

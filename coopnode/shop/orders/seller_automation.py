@@ -274,7 +274,7 @@ def check_can_accept(
     require_recovered(mailbox, thread_id)
     if repricing.has_catalog_prices(order):
         require_tax(mailbox.tx, mailbox.context, (line.quoted for line in order.lines))
-    if not delivery_days.has_place(mailbox.tx, mailbox.context, thread_id, order):
+    if not delivery_days.has_place(mailbox.tx, mailbox.context, thread_id, order, by_staff=True):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
     if codes.is_use_missing(mailbox.tx, thread_id, order):
         raise InvalidInputError("This order's discount code has been used up. Raise its limit, or reject the order.")

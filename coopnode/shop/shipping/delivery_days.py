@@ -77,10 +77,21 @@ def get_delivery_day(order: OrderState) -> tuple[str, str]:
     """Return the day as YYYY-MM-DD, as agreed or since moved, and its hours; both are empty if there is none."""
     placement = order.placement or {}
     days = get_quoted_days(order.quote, placement.get("shipping_method", -1))
-    if order.number and (moved := next(filter(None, map(get_new_day, reversed(order.history))), "")):
+    if moved := _get_moved_day(order):
         return moved, days.hours if days else ""
     day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
+
+
+def _get_moved_day(order: OrderState) -> str:
+    if order.placement is None:
+        return ""
+    for event in reversed(order.history):
+        if event.kind is OrderEventKind.PLACE_ORDER and event.reason is None:
+            break
+        if day := get_new_day(event):
+            return day
+    return ""
 
 
 def get_new_day(event: OrderEvent) -> str:
@@ -130,16 +141,26 @@ def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Ma
     return {"delivery_dates": rows} if rows else {}
 
 
-def has_place(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether a placed order needs no day, has its place, or could get it now."""
-    if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
+def has_place(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, *, by_staff: bool = False
+) -> bool:
+    """Return whether a placed order needs no day, has its place, or could get it now.
+
+    Staff may give it one after the cut-off, which is when they pack, or by moving it to any day.
+    """
+    if _get_moved_day(order) or get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
     booking = get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return booking is not None
     terms = SellerTerms(tx, context, context.member_id)
     schedule = _load_current_schedules(tx, terms).get(booking[0])
-    return schedule is None or date.fromisoformat(booking[1]) in schedule.list_open_days(terms.now_ms)
+    if schedule is None:
+        return True
+    day = date.fromisoformat(booking[1])
+    if by_staff:
+        return day >= schedule.get_today(terms.now_ms) and not schedule.is_closed(day) and day not in schedule.full
+    return day in schedule.list_open_days(terms.now_ms)
 
 
 def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:

@@ -233,7 +233,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "accept": ({"number": SHORT_TEXT}, {"lines": LINES, "text": TEXT}),
     "reject": ({"reason": text_field(1, 500)}, {}),
-    "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500)}),
+    "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500), "restock": boolean}),
     "amend": (
         {"total_minor": MINOR},
         {

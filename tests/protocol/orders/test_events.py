@@ -157,7 +157,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "text": "Hello",
     },
     OrderEventKind.ACCEPT: {"lines": LINES, "text": "Hello"},
-    OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late"},
+    OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late", "restock": False},
     OrderEventKind.SHIPMENT: {
         "eta_ms": 1,
         "carrier": "Post",

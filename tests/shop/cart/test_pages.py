@@ -263,4 +263,4 @@ async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeyp
     response = await guest.post("/cart/checkout", hidden_fields(page) | CUSTOMER)
     text = (await guest.page(response.headers["Location"])).text
     assert "3 × kept-elsewhere" in text
-    assert "The shop is confirming price and availability" in text or "The seller is currently offline" in text
+    assert "The shop is confirming price and availability" in text or "will confirm later" in text

@@ -275,3 +275,22 @@ async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, o
     assert "coopnode " not in text
     for query, count in (("days=1", 2), ("days=7&status=closed", 2), ("q=CLARA&sort=-total", 5), ("page=2", 0)):
         assert parse_page(await anna.get(f"{ORDERS}?{query}")).attribute_values("input", "name").count("order") == count
+
+
+async def test_lists_offer_to_accept_waiting_orders(anna: AdminSession, orders: list[str]) -> None:
+    for printout in ("pick-list", "delivery-list"):
+        assert "until you accept them: 1" in (await anna.get(f"{ORDERS}/{printout}")).text
+    done = await anna.post_form(f"{ORDERS}/bulk/accept", order=orders[0], printout="pick-list", list="sku=flour")
+    assert done.headers["Location"].startswith(f"{ORDERS}/pick-list?sku=flour")
+
+
+async def test_count_below_open_orders_stops_sales_and_leads_to_the_shortage(
+    anna: AdminSession, orders: list[str]
+) -> None:
+    page = parse_page(await anna.post_form("/admin/stock/count", sku0="flour", quantity0="3", sold0="4"))
+    path = f"{ORDERS}/shortage?sku=flour&available=3"
+    assert "46 → 0" in page.text
+    assert path in page.attribute_values("a", "href")
+    shortage = parse_page(await anna.get(f"{path}&orders={orders[0]}"))
+    assert "3" in shortage.attribute_values("input", "value")
+    assert "need 4 more" in shortage.text

@@ -12,15 +12,17 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import indexing, sending
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, ReportShortage, UpdateOrders
 from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from coopnode.shop.orders.rpc_schemas import EraseCustomerData, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetHoliday
 from tests.shop.shipping.schedules import set_days, set_time
 from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment, create_environment, run
@@ -141,3 +143,47 @@ def test_move_closes_the_old_day_on_request(shop: OrderEnvironment, orders: list
     assert update(shop, "move", date=TUESDAY, new_date=SATURDAY) == [orders[0]]
     assert update(shop, "move", date=FRIDAY, new_date=SATURDAY, close_old_day=True) == [orders[1]]
     assert list(run(shop, ListDeliveryDays)["schedules"][0]["closed"]) == [FRIDAY]
+
+
+def test_waiting_orders_are_listed_moved_and_cut(shop: OrderEnvironment) -> None:
+    set_days(shop, capacity=3)
+    orders = []
+    for _ in range(3):
+        orders.append(shop.buy(("flour", 2)))
+        shop.net.clock.tick()
+    run(shop, SetHoliday, first_day=SATURDAY, last_day=SATURDAY)
+    assert run(shop, UpdateOrders, action="move", new_date=SATURDAY)["warning"]
+    assert run(shop, GetDeliveryList, date=SATURDAY)["waiting"] == orders[1:]
+    assert not run(shop, ReportShortage, sku="flour", available=3)["skipped"]
+    cut, rejected = (shop.view_order("bert", order) for order in orders[1:])
+    assert (cut["lines"][0]["quantity"], cut["delivery_date"], rejected["status"]) == (1, SATURDAY, "rejected")
+
+
+def test_waiting_order_can_be_accepted_after_the_cutoff(shop: OrderEnvironment) -> None:
+    set_days(shop, capacity=2)
+    shop.buy()
+    waiting = shop.buy()
+    set_time(shop, f"{TUESDAY} 06:00Z")
+    assert update(shop, "accept", date=TUESDAY) == [waiting]
+
+
+def test_only_the_seller_cancels_without_restocking(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert open_offline_cli(shop.net, "anna").invoke("order", "cancel", orders[0], "--no-restock").exit_code == 0
+    assert update(shop, "cancel", date=FRIDAY, text="Mice", restock=False) == [orders[1]]
+    shop.send_event("bert", orders[2], "cancel", restock=False)
+    context = shop.net["anna"].context
+    assert context.database.read(load_quantity, context, "flour") == 43_000
+
+
+def test_seller_cannot_agree_for_another_node(shop: OrderEnvironment) -> None:
+    order = shop.buy(("flour", 1))
+    proposal = run(shop, AmendOrder, order=order, changes={"quantities": [["salt", 1]]})["pending_amendment"]
+    with pytest.raises(InvalidInputError, match="Only this customer"):
+        run(
+            shop,
+            SubmitOrderAction,
+            order=order,
+            action="accept_amendment",
+            side="seller",
+            data={"amendment": proposal["id"]},
+        )

@@ -19,6 +19,8 @@ from coopnode.shop.buyers.guests import retention
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart import checkout_service
 from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
+from coopnode.shop.orders.amendments.operations import amend_order
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.site.rendering import get_orders_cookie_name
 from tests.shop.cart.api_checkout import checkout_body, post_json
@@ -102,20 +104,24 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
         lambda: any(message.attempts for message in store.read(lambda tx: tx.messages.list_unacknowledged()))
     )
     text = (await guest.page(order_path)).text
-    assert "The seller is currently offline" in text
-    assert "Not yet delivered to Corner Shop (since" in text
+    assert "Corner Shop will confirm later" in text
     with patch.object(CatalogReader, "has_left", return_value=True):
         text = (await guest.page(order_path)).text
     assert "Corner Shop has left the co-op and may never get this" in text
-    assert "when they are back" not in text
+    assert "will confirm later" not in text
 
     shop.node.cut_off_monitor.grace_period_ms = 0
     await shop.node.cut_off_monitor.save()
     text = (await guest.page(order_path)).text
-    assert "Your order is queued" in text
-    assert "no connection to the other shops since" in text
+    assert "Corner Shop will confirm later" in text
+    assert "no connection to the other shops since" not in text
+    assert "cut off" not in text
     assert "offline" not in text
     assert "Not yet delivered" not in text
+    for member, sku in ((MILL, "w1"), (CORNER, "tin")):
+        assert ("no connection" in (await guest.page(f"/?q=&seller={members[member]}")).text) == (member == CORNER)
+        await guest.add_to_cart((members[member], sku, 6))
+        assert ("no connection" in (await guest.page("/cart")).text) == (member == CORNER)
 
 
 async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
@@ -329,3 +335,19 @@ async def test_access_token_is_not_logged(
     assert (await guest.get(order_path)).status == 500
     assert "GET /order/{access_token}" in caplog.text
     assert order_path not in caplog.text
+
+
+async def test_staff_record_that_their_own_guest_has_agreed(shop: RunningNode) -> None:
+    guest = GuestBrowser(shop)
+    order_path = await guest.buy(((await member_ids(shop))[MILL], "w1", 2))
+    order = re.findall(r'name="order" value="(\w+)"', (await guest.get(order_path)).text)[0]
+    change = AmendOrder(order, OrderChanges(quantities=[("w1", 3)]))
+    proposal = (await shop.node.run_action(lambda tx: amend_order(tx, shop.node.context, change))).pending_amendment
+    assert proposal is not None
+    admin = await log_in_admin(shop)
+    path = f"/admin/orders/{order}"
+    assert "Agreed by phone" in (await admin.get(path)).text
+    assert (await admin.post_form(path, action="accept_amendment", side="seller", amendment=proposal.id)).status == 303
+    text = (await guest.page(order_path)).text
+    assert "recorded that you agreed" in text
+    assert "Decline change" not in text

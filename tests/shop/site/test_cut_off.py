@@ -50,7 +50,7 @@ async def test_cut_off_is_reported_everywhere_and_survives_a_restart(tmp_path: P
         after = await site.get(listing_path, headers={"If-None-Match": before.headers["ETag"]})
         assert after.json()["cut_off_since_ms"] == since_ms
         assert (await site.json("/api/v1/listings?q=rye"))["coverage"]["cut_off_since_ms"] == since_ms
-        for path in ("/market", "/?q=rye", "/cart", f"/members/{bert.context.member_id.hex()}"):
+        for path in ("/market", "/?q=rye", f"/members/{bert.context.member_id.hex()}"):
             text = parse_page(await site.get(path)).text
             assert BUYER_NOTICE in text
             assert i18n.format_datetime(since_ms) in text

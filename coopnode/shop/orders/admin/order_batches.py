@@ -25,6 +25,7 @@ from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.batches.lists import get_delivery_list, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkStep, UpdateOrders
 from coopnode.shop.orders.operations import find_order, select_sales
+from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.web_operations import PrintOrders
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -59,6 +60,7 @@ def _create_print_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "result": await admin.execute(request, operation),
             "order_days": (await admin.execute(request, schemas.ListOrderDays())).days,
             "form": read_parameters(request.query),
+            "printout": request.url.name,
         }
         return await admin.render_page(request, template, values)
 
@@ -70,7 +72,7 @@ def _create_print_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def open_print_view(_request: web.Request, form: Form) -> web.StreamResponse:
         """Redirect to the `printout` for the selected orders, by default their confirmations."""
-        path = f"{LIST_PATH}/{form['printout']}" if form.get("printout") in _PRINTOUTS else f"{PATH}/print"
+        path = _get_printout_path(form) or f"{PATH}/print"
         return see_other(path, **_read_selection(form))
 
     async def show_packing_slips(request: web.Request) -> web.StreamResponse:
@@ -128,6 +130,7 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
                 "has_text": step in schemas.STEPS_WITH_TEXT,
                 "sales": list(iter_orders(tx, rows)),
                 "get_member_name": catalog.get_member_name,
+                "printout": form.get("printout", ""),
                 "list_query": form.get("list", request.query_string),
             }
 
@@ -144,10 +147,11 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
             action=step,
             text=form.get("text", ""),
             new_date=new_date,
+            restock="no_restock" not in form,
             close_old_day="close_old_day" in form,
         )
         result = await admin.execute(request, update)
-        list_url = URL(lists.get_list_url(LIST_PATH, form)).without_query_params("orders")
+        list_url = URL(lists.get_list_url(_get_printout_path(form) or LIST_PATH, form)).without_query_params("orders")
         if new_date and result.updated and list_url.query.get("date"):
             list_url = list_url.update_query(date=new_date)
         return await _show_result(admin, request, result, list_url)
@@ -158,13 +162,22 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
 
 
 def _create_shortage_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    async def load(request: web.Request, _form: Form) -> PageValues:
-        """Show who has ordered the product `sku`."""
+    async def find_demand(request: web.Request, query: OrderQuery) -> schemas.PickListItem | None:
+        pick_list = await admin.execute(request, query.to_request(schemas.GetPickList, include_waiting=True))
+        return next((item for item in pick_list.items if item.sku == query.sku), None)
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show who has ordered the product `sku`, also outside the query. A stock count passes `available`."""
         query = await parse_order_query(admin.node, request.query)
-        items = (await admin.execute(request, query.to_request(schemas.GetPickList))).items
-        if item := next((item for item in items if item.sku == query.sku), None):
-            return {"item": item, "filters": read_parameters(request.query)}
-        return see_other(f"{LIST_PATH}/pick-list")
+        if (item := await find_demand(request, query)) is None:
+            return see_other(f"{LIST_PATH}/pick-list")
+        total = await find_demand(request, OrderQuery(sku=query.sku)) or item
+        return {
+            "item": item,
+            "other_orders": [order for order in total.orders if order not in item.orders],
+            "filters": read_parameters(request.query),
+            "form": form or {"available": request.query.get("available", "")},
+        }
 
     async def submit(request: web.Request, form: Form) -> web.StreamResponse:
         """Cancel what is missing."""
@@ -183,6 +196,10 @@ def _create_shortage_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", submit, schemas.ReportShortage(available=0))
 
 
+def _get_printout_path(form: Form) -> str:
+    return f"{LIST_PATH}/{form['printout']}" if form.get("printout") in _PRINTOUTS else ""
+
+
 def _read_selection(form: Form) -> dict[str, str]:
     """Return the query for the checked rows or, with `all`, for every page of the list. Raises InvalidInputError."""
     if "all" in form:
@@ -196,6 +213,6 @@ def _read_selection(form: Form) -> dict[str, str]:
 
 async def _show_result(admin: AdminAuth, request: web.Request, result: schemas.BulkResult, url: URL) -> web.Response:
     """Return to the list at *url*, unless something is left for the user to do."""
-    if result.updated and not result.skipped and not result.untold:
+    if result.updated and not (result.skipped or result.untold or result.warning):
         return see_other(str(url.update_query(done=_ORDERS_UPDATED)))
     return await admin.render_page(request, "admin/order_results.html", {"result": result, "list_url": str(url)})

@@ -17,7 +17,7 @@ from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.orders.events import ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.totals import is_deposit
@@ -27,6 +27,7 @@ from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.exports import UTF8_BOM
 from coopnode.shop.orders.operations import select_sales
 from coopnode.shop.orders.quotes import is_physical
+from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.status import is_awaiting_payment, is_paid_in_person
@@ -49,7 +50,9 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
     catalog = CatalogReader(tx, context)
     items: dict[str, schemas.PickListItem] = {}
     order_count = 0
-    for row, order in iter_orders(tx, select_sales(tx, context, request, [OrderStatus.ACCEPTED])):
+    rows = select_sales(tx, context, request, [OrderStatus.ACCEPTED])
+    waiting = _list_waiting(tx, context, request)
+    for row, order in iter_orders(tx, rows + waiting if request.include_waiting else rows):
         if loading.is_pickup_route(order):
             continue
         order_count += 1
@@ -57,19 +60,16 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
         buyer = row.customer or catalog.get_member_name(row.member_id)
         is_unpaid = is_awaiting_payment(order)
         note = loading.load_note(tx, order)
-        for line in order.lines:
-            if line.unfulfilled > 0 and not is_deposit(line.quoted):
-                sku = line.quoted["sku"]
-                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
-                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
-                item.orders.append(
-                    schemas.PickListOrder(
-                        row.thread_id.hex(), row.number, buyer, line.unfulfilled, day, is_unpaid, note
-                    )
-                )
+        for number, quantity in iter_demand(order):
+            line = order.lines[number].quoted
+            item = items.setdefault(line["sku"], schemas.PickListItem(line["sku"], line["title"], 0, []))
+            item.quantity = decode_decimal(item.quantity + quantity)
+            item.orders.append(
+                schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, quantity, day, is_unpaid, note)
+            )
     dates = sorted({group.date for group in tx.table(OrderTable).count_open_by_day() if group.date})
     by_title = sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku))
-    return schemas.PickList(order_count, by_title, dates)
+    return schemas.PickList(order_count, by_title, dates, [row.thread_id.hex() for row in waiting])
 
 
 def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.GetDeliveryList) -> schemas.DeliveryList:
@@ -83,7 +83,21 @@ def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.Ge
         if stop.to_collect:
             totals[stop.to_collect.currency] += stop.to_collect.minor
     to_collect = [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
-    return schemas.DeliveryList(stops, to_collect, _write_csv(stops))
+    waiting = [row.thread_id.hex() for row in _list_waiting(tx, context, request)]
+    return schemas.DeliveryList(stops, to_collect, _write_csv(stops), waiting)
+
+
+def _list_waiting(tx: Transaction, context: NodeContext, request: OrderQuery) -> list[OrderRow]:
+    # Strangers can place any number of these, which must not make the lists fail.
+    return select_sales(tx, context, request, [OrderStatus.ORDERED], schemas.MAX_BULK_ORDERS, truncate=True)
+
+
+def iter_demand(order: OrderState) -> Iterator[tuple[int, Quantity]]:
+    """Yield the number and quantity of each line of goods that an accepted or waiting order still needs."""
+    for number, line in enumerate(order.lines):
+        quantity = line.unfulfilled if order.number else line.ordered
+        if quantity > 0 and not is_deposit(line.quoted):
+            yield number, quantity
 
 
 def iter_orders(tx: Transaction, rows: Iterable[OrderRow]) -> Iterator[tuple[OrderRow, OrderState]]:

@@ -7,7 +7,6 @@ from functools import partial
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.common.i18n import _
 from coopnode.common.inputs import parse_date
 from coopnode.common.money import parse_quantity_input
 from coopnode.node.catalog.queries import CatalogReader
@@ -18,24 +17,21 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
-from coopnode.protocol.decimals import Quantity, encode_decimal
-from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import loading, sending
 from coopnode.shop.orders.batches import rpc_schemas as schemas
-from coopnode.shop.orders.batches.lists import iter_orders
+from coopnode.shop.orders.batches.lists import iter_demand, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkOrder, BulkResult, BulkStep
-from coopnode.shop.orders.batches.steps import STEPS, BulkSale
+from coopnode.shop.orders.batches.steps import STEPS, BulkSale, remove_missing
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.operations import STATUS_FILTERS, find_order, load_order, select_sales
 from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.shipping import delivery_days
 
-MAX_REASON_BYTES = 400
-"""With a standard sentence before it, this fits the `reason` of an event."""
+MAX_REASON_BYTES = 500
+"""The limit of the `reason` of an event."""
 MAX_MESSAGE_BYTES = 4_000
 
 
@@ -58,9 +54,13 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
     statuses = tuple(OrderStatus) if known else STATUS_FILTERS["placed"]
     bookings = {}
     for row in select_sales(tx, context, request.to_request(OrderQuery, orders=known), statuses, MAX_BULK_ORDERS):
-        sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date)
+        sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date, request.restock)
         bookings[row.thread_id.hex()] = delivery_days.get_booking(sale.order)
         _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
+    if new_date and result.updated:
+        holidays = SellerTerms(tx, context, context.member_id).remaining_holidays
+        if any(holiday.includes_day(new_date) for holiday in holidays):
+            result.warning = i18n.Message("The new day is in your holiday. If that is a mistake, move them again.")
     if new_date and request.close_old_day:
         delivery_days.close_days(tx, context, {booking for moved in result.updated if (booking := bookings[moved.id])})
     return result
@@ -71,50 +71,31 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
     text = _parse_text(request.text, is_reason=True)
     left = parse_quantity_input(str(request.available))
     rows = select_sales(tx, context, request, [OrderStatus.ORDERED, OrderStatus.ACCEPTED], MAX_BULK_ORDERS)
-    orders = list(iter_orders(tx, rows))
+    orders = list(iter_orders(tx, sorted(rows, key=lambda row: not row.number)))  # Promises come first.
     if not any(line.quoted["sku"] == request.sku for _row, order in orders for line in order.lines):
         raise InvalidInputError("No open order needs '{sku}'. Check the pick list.", sku=truncate_input(request.sku))
     terms = SellerTerms(tx, context, context.member_id)
     listing = terms.get_listing(request.sku)
-    stock_milli = terms.get_stock(request.sku).get("quantity_milli")
     quantity_step = get_quantity_step(listing or {})
     result = BulkResult([], [], [])
+    is_short = False
     for row, order in orders:
         missing = {}
-        for number, line in enumerate(order.lines):
-            if line.quoted["sku"] == request.sku and not is_deposit(line.quoted):
-                share = line.unfulfilled if line.unfulfilled <= left else left // quantity_step * quantity_step
+        for number, quantity in iter_demand(order):
+            if order.lines[number].quoted["sku"] == request.sku:
+                share = quantity if quantity <= left else left // quantity_step * quantity_step
                 left -= share
-                if share < line.unfulfilled:
-                    missing[number] = line.unfulfilled - share
+                if share < quantity:
+                    missing[number] = quantity - share
+                    is_short = True
         if missing or not order.number:
             sale = BulkSale(tx, context, row.thread_id, order, text)
-            _try_step(partial(_cancel_missing, missing), sale, row, result, must_tell=True)
-    if listing is not None and (result.updated or not left):
-        _correct_stock(tx, context, request, stock_milli)
+            _try_step(partial(remove_missing, missing), sale, row, result, must_tell=bool(missing))
+    if listing is not None and not request.keep_selling and (is_short or not left):
+        is_counted = "quantity_milli" in terms.get_stock(request.sku)
+        change = StockChange(request.sku, quantity_milli=0) if is_counted else StockChange(request.sku, available=False)
+        change_stock(tx, context, ChangeStock([change]))
     return result
-
-
-def _cancel_missing(missing: dict[int, Quantity], sale: BulkSale) -> None:
-    if not sale.order.number:
-        raise InvalidInputError("It is not accepted yet. Open the order to accept what you can supply.")
-    with i18n.use_locale(sale.buyer_locale):
-        apology = _("Sorry, we have run short.")
-    lines = [[number, encode_decimal(quantity)] for number, quantity in missing.items()]
-    sale.send(OrderEventKind.CANCEL, lines=lines, reason=f"{apology} {sale.text}".strip())
-
-
-def _correct_stock(
-    tx: Transaction, context: NodeContext, request: schemas.ReportShortage, previous_milli: int | None
-) -> None:
-    """Keep the canceled goods from being sold again. They went back into stock, but do not exist."""
-    if previous_milli is not None:
-        change = StockChange(request.sku, quantity_milli=previous_milli if request.keep_selling else 0)
-    elif request.keep_selling:
-        return
-    else:
-        change = StockChange(request.sku, available=False)
-    change_stock(tx, context, ChangeStock([change]))
 
 
 def _try_step(

@@ -63,12 +63,16 @@ class PickList(Struct):
     items: list[PickListItem]
     dates: list[str]
     """The delivery and pickup days of all open orders, regardless of the filter."""
+    waiting: list[str]
+    """The IDs of the matching orders that are not accepted yet."""
 
 
 class GetPickList(RpcRequest[PickList], OrderQuery, tag="order.pick_list"):
     """Return the pick list: the products still to be shipped for the matching accepted orders."""
 
     permission = Permission.ORDERS_READ
+    include_waiting: bool = False
+    """Also count the orders that are not accepted yet."""
 
 
 class DeliveryStop(Struct, kw_only=True):
@@ -96,6 +100,8 @@ class DeliveryList(Struct):
     to_collect: list[PriceSchema]
     """The total in each currency."""
     csv: str
+    waiting: list[str]
+    """The IDs of the matching orders that are not accepted yet."""
 
 
 class GetDeliveryList(RpcRequest[DeliveryList], OrderQuery, tag="order.delivery_list"):
@@ -164,6 +170,7 @@ class BulkResult(Struct):
     skipped: list[BulkOrder]
     untold: list[BulkOrder]
     """The updated orders whose buyers must know of the change, but get no email."""
+    warning: Message | None = None
 
 
 class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only=True):
@@ -175,6 +182,8 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
     """The message or reason, for `STEPS_WITH_TEXT`."""
     new_date: str = ""
     """The day to move to, as YYYY-MM-DD."""
+    restock: bool = True
+    """Whether canceled goods go back on sale."""
     close_old_day: bool = False
     """After a move, take no more orders for the days and methods that the moved orders had."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
@@ -12,8 +12,10 @@ from coopnode.common.i18n import _
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import descriptions, handlers, operations, seller_automation, sending
 from coopnode.shop.orders.batches.lists import list_open_shipments
@@ -31,6 +33,7 @@ class BulkSale(Struct, frozen=True):
     order: OrderState
     text: str = ""
     new_date: str = ""
+    restock: bool = True
 
     @property
     def buyer_locale(self) -> str:
@@ -39,8 +42,27 @@ class BulkSale(Struct, frozen=True):
 
     def send(self, kind: OrderEventKind, **fields: object) -> None:
         """Send an event as the seller, without its empty fields. Raises InvalidInputError."""
-        filled = {name: value for name, value in fields.items() if value}
+        filled = {name: value for name, value in fields.items() if value != ""}
         operations.send_order_event(MessageBox(self.tx, self.context), self.thread_id, OrderSide.SELLER, kind, filled)
+
+
+def remove_missing(missing: Mapping[int, Quantity], sale: BulkSale) -> None:
+    """Take quantities, by line, out of an order. A waiting one is accepted with the rest, which is then its own."""
+    with i18n.use_locale(sale.buyer_locale):
+        reason = sale.text or _("Sorry, we have run short.")
+    if sale.order.number:
+        lines = [[number, encode_decimal(quantity)] for number, quantity in missing.items()]
+        sale.send(OrderEventKind.CANCEL, lines=lines, reason=reason, restock=False)
+        return
+    rest = [
+        [number, encode_decimal(quantity)]
+        for number, line in enumerate(sale.order.lines)
+        if not is_deposit(line.quoted) and (quantity := line.ordered - missing.get(number, 0))
+    ]
+    if rest:
+        _accept(sale, lines=rest, text=reason if missing else "")
+    else:
+        sale.send(OrderEventKind.REJECT, reason=reason)
 
 
 def _take_next_step(sale: BulkSale) -> None:
@@ -54,12 +76,12 @@ def _take_next_step(sale: BulkSale) -> None:
         _complete(sale)
 
 
-def _accept(sale: BulkSale) -> None:
+def _accept(sale: BulkSale, **fields: object) -> None:
     if sale.order.status is not OrderStatus.ORDERED:
         raise InvalidInputError("It is not waiting to be accepted. Status: {label}.", label=_get_label(sale.order))
     if sale.order.exemption_category:
         raise InvalidInputError("No tax is charged on it. Open the order to check the exemption first.")
-    sale.send(OrderEventKind.ACCEPT)
+    sale.send(OrderEventKind.ACCEPT, **fields)
 
 
 def _ship(sale: BulkSale) -> None:
@@ -136,9 +158,8 @@ def _complete(sale: BulkSale) -> None:
 
 def _move(sale: BulkSale) -> None:
     order = sale.order
-    _require_acceptance(order)
     if order.status is not OrderStatus.SHIPPED or not list_open_shipments(order):
-        _require_status(order, OrderStatus.ACCEPTED)
+        _require_status(order, OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if get_delivery_day(order)[0] == sale.new_date:
         raise InvalidInputError("It is already on that day.")
     with i18n.use_locale(sale.buyer_locale):
@@ -156,7 +177,10 @@ def _move(sale: BulkSale) -> None:
 
 def _cancel(sale: BulkSale) -> None:
     _require_status(sale.order, OrderStatus.ORDERED, OrderStatus.ACCEPTED)
-    sale.send(OrderEventKind.CANCEL if sale.order.number else OrderEventKind.REJECT, reason=sale.text)
+    if sale.order.number:
+        sale.send(OrderEventKind.CANCEL, reason=sale.text, restock=sale.restock)
+    else:
+        sale.send(OrderEventKind.REJECT, reason=sale.text)
 
 
 def _invoice(sale: BulkSale) -> None:

@@ -330,14 +330,16 @@ def amend_order(
 @add_command(order, "accept-amendment", "2027-00012")
 @click.argument("name", metavar="ORDER")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
+@click.option("--agreed", is_flag=True, help="As the seller: a guest of your site has agreed by phone or in person.")
+def accept_amendment(state: CliContext, name: str, *, yes: bool, agreed: bool) -> None:
     """Accept the change that the seller has proposed."""
-    amendment = _get_pending(state, name, BUYER)
+    side = SELLER if agreed else BUYER
+    amendment = _get_pending(state, name, side)
     if not output.wants_json():
         print_amendment(amendment)
     if not yes:
         click.confirm(f"Accept the new total of {amendment.total.after.text}?", abort=True, err=True)
-    view = state.execute_and_broadcast(SubmitOrderAction(name, "accept_amendment", {"amendment": amendment.id}, BUYER))
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "accept_amendment", {"amendment": amendment.id}, side))
     print_action_result(view, "accept_amendment")
 
 

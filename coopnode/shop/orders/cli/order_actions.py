@@ -342,9 +342,13 @@ def close_dispute(state: CliContext, name: str, *, text: str | None) -> None:
 @_order_argument
 @_lines_option
 @click.option("--reason", help="Reason shown to the other party.")
-def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None) -> None:
+@click.option("--no-restock", is_flag=True, help="As the seller: do not put the items back on sale.")
+def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None, no_restock: bool) -> None:
     """Cancel items that have not shipped."""
-    _submit_action(state, name, "cancel", "", {"reason": reason}, lines=lines)
+    if no_restock:
+        _submit_action(state, name, "cancel", SELLER, {"reason": reason, "restock": False}, lines=lines)
+    else:
+        _submit_action(state, name, "cancel", "", {"reason": reason}, lines=lines)
 
 
 @add_command(order, "comment", "2027-00012 'Ready tomorrow at nine.'")

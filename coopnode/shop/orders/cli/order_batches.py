@@ -115,6 +115,14 @@ def show_pick_list(state: CliContext, /, **criteria: Any) -> None:
     notes = {demand.number: demand.note for item in response.items for demand in item.orders if demand.note}
     for number, note in notes.items():
         output.print_line(f"Note on {number}: {note}")
+    _print_waiting(response.waiting)
+
+
+def _print_waiting(orders: list[str]) -> None:
+    if orders:
+        names = " ".join(name[:SHORT_ID_LENGTH] for name in orders)
+        count = output.pluralize(len(orders), "waiting order")
+        output.print_note(f"This leaves out {count}. Accept with `coopnode order bulk accept {names}`.")
 
 
 @add_command(order, "delivery-list", "--date 2027-03-05 --method van", "--method parcel --csv carrier.csv")
@@ -127,6 +135,7 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
     if file is not None:
         file.write_bytes(response.csv.encode())
         _print_export(file, len(response.stops))
+        _print_waiting(response.waiting)
         return
     output.exit_if_json(response)
     for stop in response.stops:
@@ -140,6 +149,7 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
             output.print_line(line)
     if not response.stops:
         output.print_line("Nothing to deliver.")
+    _print_waiting(response.waiting)
 
 
 @add_command(order, "packing-slips", "friday --date 2027-03-05")
@@ -189,12 +199,22 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("step", type=click.Choice([step.value for step in schemas.BulkStep]))
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
+@click.option("--no-restock", is_flag=True, help="For cancel: do not put the goods back on sale.")
 @click.option("--close-old-day", is_flag=True, help="For move: take no more orders for the old day.")
 @click.option("--text", default="", help="For comment, move, cancel and remind: the message to the buyers.")
 @_yes_option
 @_query_options
 def update_orders(
-    state: CliContext, /, *, step: str, new_date: str, close_old_day: bool, text: str, yes: bool, **criteria: Any
+    state: CliContext,
+    /,
+    *,
+    step: str,
+    new_date: str,
+    close_old_day: bool,
+    no_restock: bool,
+    text: str,
+    yes: bool,
+    **criteria: Any,
 ) -> None:
     """Take a step on ORDERS, or on all matching orders, which by default are the open ones.
 
@@ -205,6 +225,8 @@ def update_orders(
         raise click.UsageError("The step move needs --to, and no other takes it.")
     if close_old_day and not new_date:
         raise click.UsageError("Only the step move takes --close-old-day.")
+    if no_restock and step != schemas.BulkStep.CANCEL:
+        raise click.UsageError("Only the step cancel takes --no-restock.")
     if text and step not in schemas.STEPS_WITH_TEXT:
         raise click.UsageError(f"The step {step} takes no --text. Send it with comment.")
     query = _parse_query(
@@ -215,7 +237,12 @@ def update_orders(
         click.confirm(f"Apply '{step}' to {output.pluralize(matches.total, 'order')} (--yes)?", abort=True, err=True)
         query = replace(query, orders=tuple(match.id for match in matches.orders))  # not those that came meanwhile
     update = query.to_request(
-        schemas.UpdateOrders, action=schemas.BulkStep(step), text=text, new_date=new_date, close_old_day=close_old_day
+        schemas.UpdateOrders,
+        action=schemas.BulkStep(step),
+        text=text,
+        new_date=new_date,
+        close_old_day=close_old_day,
+        restock=not no_restock,
     )
     _print_result(state.execute_and_broadcast(update))
 
@@ -229,7 +256,10 @@ def update_orders(
 def report_shortage(
     state: CliContext, /, *, product: str, available: str, text: str, keep_selling: bool, **criteria: Any
 ) -> None:
-    """Give the AVAILABLE quantity of SKU to the earliest orders, cancel the rest and tell those buyers."""
+    """Give the AVAILABLE quantity of SKU to the earliest orders, cancel the rest and tell those buyers.
+
+    Waiting orders come last. They are accepted with what is left, or rejected.
+    """
     quantity = parse_quantity_input(available)
     shortage = _parse_query(criteria).to_request(
         schemas.ReportShortage, sku=product, available=quantity, text=text, keep_selling=keep_selling
@@ -240,10 +270,13 @@ def report_shortage(
 def _print_result(result: schemas.BulkResult) -> None:
     output.exit_if_json(result)
     output.print_line(f"Updated {output.pluralize(len(result.updated), 'order')}.")
+    if result.warning:
+        output.print_line(str(result.warning))
     for entry in result.skipped:
         output.print_line(f"Skipped {entry.number or entry.id[:SHORT_ID_LENGTH]}: {entry.reason}")
     for entry in result.untold:
-        output.print_line(f"Tell {entry.buyer} ({entry.number}) yourself. {entry.reason} {entry.phone}".rstrip())
+        name = entry.number or entry.id[:SHORT_ID_LENGTH]
+        output.print_line(f"Tell {entry.buyer} ({name}) yourself. {entry.reason} {entry.phone}".rstrip())
 
 
 def _print_days(result: schemas.OrderDayList) -> None:

@@ -86,7 +86,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 counted_at_ms = read_integer(form, "counted_at_ms")
                 batch = ChangeStock(changes, note=note, counted_at_ms=counted_at_ms, idempotency_key=key)
                 result = await admin.execute(request, batch)
-                return await _render_sheet(admin, request, {"note": batch.note}, errors, result.levels)
+                return await _render_sheet(
+                    admin, request, {"note": batch.note}, errors, result.levels, list(_iter_shortages(form))
+                )
         return await _render_sheet(admin, request, form, errors)
 
     yield admin.page_route(f"{INVENTORY_PATH}/suggestions", suggest_products, ListInventory)
@@ -102,6 +104,7 @@ async def _render_sheet(
     entered: Mapping[str, str],
     errors: FormErrors,
     saved: Sequence[ChangedStockLevel] = (),
+    shortages: Sequence[tuple[str, str]] = (),
 ) -> web.StreamResponse:
     context = admin.node.context
     sheet = _get_sheet(request)
@@ -128,6 +131,7 @@ async def _render_sheet(
                 zip(load_items(tx, (level.sku for level in saved)), map(describe_change, saved), strict=True)
             ),
             "form": {**defaults, **entered, "q": text, "category": category},
+            "shortages": dict(shortages),
             "errors": errors,
             "categories": list_categories(tx),
             "total": matches.total,
@@ -160,10 +164,20 @@ def _parse_row(sheet: str, form: Form, row: int) -> StockChange:
         return StockChange(sku, delta_milli=delta_milli, reason="waste" if delta_milli else None)
     if milli is None:
         return change
-    sold_milli = parse_stock_quantity(form.get(f"sold{row}") or "0")
-    if sold_milli > milli:
-        raise InvalidInputError("Open orders need more than you counted. Change them, or correct the number sold.")
-    return StockChange(sku, quantity_milli=milli - sold_milli)
+    return StockChange(sku, quantity_milli=max(0, milli - _parse_sold(form, row)))
+
+
+def _parse_sold(form: Form, row: int) -> int:
+    return parse_stock_quantity(form.get(f"sold{row}") or "0")
+
+
+def _iter_shortages(form: Form) -> Iterator[tuple[str, str]]:
+    """Yield the SKU and counted quantity of each saved row of which open orders need more."""
+    for row in _list_rows(form):
+        if text := form.get(f"quantity{row}", "").strip():
+            change = parse_stock_change(form[f"sku{row}"], text)
+            if change.quantity_milli is not None and change.quantity_milli < _parse_sold(form, row):
+                yield change.sku, text
 
 
 def _describe(item: InventoryItem) -> str:
