@@ -47,7 +47,9 @@ from coopnode.shop.invoices.tax_ids import get_tax_number_label, get_vat_id_labe
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.products import placeholders, result_lists
+from coopnode.shop.shipping.delivery_days import load_published_schedules
 from coopnode.shop.shipping.holidays import ShopHoliday
+from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.site import audit_descriptions, colors, filters
 from coopnode.shop.site.flash import get_flash_message
 from coopnode.shop.site.frames import get_referral
@@ -288,6 +290,7 @@ async def render_page(
             "can": can,
             "shows_eu_features": node.context.config.eu_features or has_eu_rules(i18n.get_country()),
             "follows_eu_law": partial(_follows_eu_law, tx, node, catalog),
+            "find_schedules": partial(_find_schedules, tx, node, catalog),
             "find_holiday": partial(_find_holiday, tx, node, catalog),
             "panel_page": panel_page,
             "menu_links": partial(list_menu_links, tx),
@@ -326,6 +329,14 @@ def _follows_eu_law(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, 
         return True
     compute = partial(legal_texts.follows_eu_law, tx, node.context, member_id)
     return catalog.get_or_compute(f"follows_eu_law {member_id.hex()}", compute)
+
+
+def _find_schedules(
+    tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str
+) -> dict[str, DeliverySchedule]:
+    """Return the fixed days of a member in hex, by shipping method."""
+    terms = SellerTerms(tx, node.context, bytes.fromhex(member))
+    return catalog.get_or_compute(f"schedules {member}", lambda: load_published_schedules(terms))
 
 
 def _find_holiday(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str) -> ShopHoliday | None:

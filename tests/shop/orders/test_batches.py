@@ -168,11 +168,14 @@ def test_waiting_order_can_be_accepted_after_the_cutoff(shop: OrderEnvironment) 
 
 
 def test_only_the_seller_cancels_without_restocking(shop: OrderEnvironment, orders: list[str]) -> None:
-    assert open_offline_cli(shop.net, "anna").invoke("order", "cancel", orders[0], "--no-restock").exit_code == 0
+    shop.send_event("anna", orders[0], "cancel", lines=[[0, 1]], restock=False)
     assert update(shop, "cancel", date=FRIDAY, text="Mice", restock=False) == [orders[1]]
     shop.send_event("bert", orders[2], "cancel", restock=False)
     context = shop.net["anna"].context
     assert context.database.read(load_quantity, context, "flour") == 43_000
+    anna = open_offline_cli(shop.net, "anna")
+    assert anna.invoke("order", "cancel", orders[0], "--no-restock").exit_code == 0
+    assert anna.invoke("stock", "history", "flour").stdout.lower().count("return") == 1
 
 
 def test_seller_cannot_agree_for_another_node(shop: OrderEnvironment) -> None:
