@@ -167,11 +167,12 @@ class ShoppingService(ModuleService[NodeRuntime]):
         @cache
         def is_on_holiday(seller_id: bytes) -> bool:
             terms = SellerTerms(tx, self.node.context, seller_id)
-            if (holiday := catalog.get_or_compute(f"holiday {seller_id.hex()}", lambda: terms.holiday)) is None:
-                return False
-            if departure and terms.now_ms < holiday.from_ms:
-                return holiday.first_day <= departure.date() <= holiday.last_day
-            return holiday.includes(terms.now_ms)
+            for holiday in catalog.get_or_compute(f"holidays {seller_id.hex()}", lambda: terms.holidays):
+                if holiday.includes(terms.now_ms):
+                    return True
+                if departure and terms.now_ms < holiday.from_ms and holiday.includes_day(str(departure.date())):
+                    return True
+            return False
 
         matcher = ShoppingListMatcher(self._search_service, is_on_holiday)
         return [matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines]
