@@ -82,7 +82,7 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     await page.get_by_label("Postal code").first.fill("6000")
     await page.get_by_label("City").first.fill("Lucerne")
     await page.get_by_label("Country").first.select_option("CH")
-    await page.get_by_role("button", name="Order with obligation to pay").click()
+    await page.get_by_role("button", name="Place order").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
     await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(2)
 

@@ -75,6 +75,8 @@ def test_year_end(year: TradingYear) -> None:
     assert year.run("anna", CloseOrder, order=debt, date="2027-12-31")["payment"]["status"] == "written_off"
     assert env.view_order("bert", debt)["balance_due"]["minor"] == 11_900
     year.run("cara", ReverseJournalEntry, entry=gift, reason="Returned")
+    typo = year.record("contribution", "999", name="Bank", date="2027-12-30")
+    year.run("cara", ReverseJournalEntry, entry=typo, reason="Typo", backdate=True)
     year.issue_bills("cara", "2027-12")
     closed = {name: year.export(name, "2027") for name in (*MEMBERS, COOP)}
     for name in closed:

@@ -83,7 +83,11 @@ def build_tables(
     oss = [entry for entry in in_eu if entry.tax_category == "S"]
     ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]
     purchases = [entry for entry in booked if entry.is_purchase and (entry.tax_category or entry.tax_minor)]
-    bad_debts = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
+    bad_debts = [
+        replace(entry, party=entry.party or get_customer(entry))
+        for entry in booked
+        if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)
+    ]
     advances = (entry for entry in taxed if entry.account is Account.ADVANCES)
     has_jurisdictions = not is_in_eu or any(entry.named_taxes for entry in taxed)
     return {

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
-from urllib.parse import urlsplit
 
 from msgspec import structs
 
@@ -690,7 +689,7 @@ class NodeContext:
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         site = self.config.public_url.rstrip("/")
-        if self.config.hosting_url and site and not urlsplit(site).path:  # A path is part of the host's site.
+        if self.config.hosting_url and site.count("/") == 2:  # A path is part of the host's site.
             fields["site"] = site
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
             statement = statements.decode_statement(item.data)

@@ -138,6 +138,8 @@ class JournalReversal(Struct, frozen=True):
     treasurer_id: bytes
     at_ms: int
     reason: str
+    is_backdated: bool = False
+    """Whether it belongs to its entry's year even if that has ended."""
 
 
 class RebateDivision(Struct, frozen=True):
@@ -295,7 +297,8 @@ def build_journal(
     for at_ms, treasurer_id, _, entry_id, value, _ in dated:
         if value["kind"] == REVERSAL:
             reversals.setdefault(
-                value["reverses"], JournalReversal(entry_id, treasurer_id, at_ms, value["description"])
+                value["reverses"],
+                JournalReversal(entry_id, treasurer_id, at_ms, value["description"], value.get("backdated") is True),
             )
         elif value["kind"] == REBATE_BASIS:
             division = divisions.setdefault(value["rebate"], RebateDivision(treasurer_id, at_ms, {}, entry_id))

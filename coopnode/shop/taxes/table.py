@@ -141,8 +141,9 @@ class TaxTable:
             best = max(candidates, key=_get_specificity, default=None)
             general = [rate for rate in matching if rate.priority == priority and not rate.tax_class]
             if best and any(_repeats(best, rate) for rate in general):
-                # A class that merely repeats GST still pays HST in its place.
-                best = max(general, key=_get_specificity)
+                # Where HST replaces GST, a class that repeats GST may pay either: books do not pay HST, most goods do.
+                local = max(general, key=_get_specificity)
+                best = local if local.tax_bp == best.tax_bp else None
             if best is None or best.until_ms <= self.now_ms:
                 return []
             if general and best.tax_class and not best.rate_bp:

@@ -309,7 +309,7 @@ def _reverse(entry: LedgerEntry, payment_id: bytes, reversal: journal.JournalRev
         -entry,
         id=entry.id.replace(payment_id.hex(), reversal.entry_id.hex()),
         # The members may have seen a finished year's report, even if nobody has closed it.
-        day=day if day.year > entry.day.year else entry.day,
+        day=day if day.year > entry.day.year and not reversal.is_backdated else entry.day,
         document_day=day,
         sent_ms=reversal.at_ms,
         description=f"Reversal of {payment_id.hex()}: {reversal.reason}",

@@ -115,7 +115,14 @@ def reverse_journal_entry(tx: Transaction, context: NodeContext, request: Revers
     if not 0 < len(reason.encode()) <= 500 or not reason.isprintable():
         raise InvalidInputError("Enter a short reason for the reversal.")
     return publish_journal_records(
-        tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason}
+        tx,
+        context,
+        {
+            "kind": journal.REVERSAL,
+            "reverses": matches[0].entry_id,
+            "description": reason,
+            "backdated": request.backdate,
+        },
     )
 
 

@@ -293,6 +293,7 @@ class ReverseJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.revers
     permission = Permission.TREASURY_WRITE
     entry: str
     reason: Annotated[str, Option("What was wrong.")]
+    backdate: Annotated[bool, Option("Book it in the entry's year, if that has ended but is not closed.")] = False
 
 
 class SetTreasuryAccount(RpcRequest[RecordedJournalEntry], tag="treasury.set_account"):

@@ -141,10 +141,12 @@ def test_canadian_shop_is_asked_for_a_tax_that_its_table_lacks(env: OrderEnviron
     assert charge(env, "drill", "CA M5V 2T6") is None
 
 
-def test_class_that_is_free_of_pst_still_pays_hst(columbia: OrderEnvironment) -> None:
+def test_seller_says_whether_a_class_with_gst_alone_pays_hst(columbia: OrderEnvironment) -> None:
     run(columbia, SetTaxRate, destination="CA-BC", percent="0", name="PST", tax_class="clothing")
     run(columbia, SetTaxRate, destination="CA", percent="5", name="GST", tax_class="clothing")
     assert charge(columbia, "coat", "CA V8W 1A1") == {"GST": 550}
+    assert charge(columbia, "coat", "CA M5V 2T6") is None
+    run(columbia, SetTaxRate, destination="CA-ON", percent="13", name="HST", tax_class="clothing")
     assert charge(columbia, "coat", "CA M5V 2T6") == {"HST": 1_430}
 
 
