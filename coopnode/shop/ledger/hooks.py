@@ -9,5 +9,5 @@ from coopnode.shop.ledger.entries import LedgerEntry
 
 
 @Hook
-def list_ledger_entries(tx: Transaction, context: NodeContext) -> list[LedgerEntry]:  # type: ignore[empty-body]
+def list_ledger_entries(tx: Transaction, context: NodeContext) -> list[LedgerEntry]:
     """Return the feature's entries for the shop's books. If a closed one has changed, the difference is booked."""
