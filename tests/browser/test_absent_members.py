@@ -24,6 +24,7 @@ async def test_member_is_led_from_the_warning_to_the_way_on(page: Page, tmp_path
         await log_in(page, RunningNode(anna.node, anna.node.url, client))
         await check_page(page, "dashboard-waiting")
 
+        await page.get_by_text("cora is offline, so decisions must wait").click()
         await page.locator("p", has_text="Decisions have been waiting for cora").get_by_role("link").click()
         await expect(page.get_by_role("button", name="Go on without them")).to_be_visible()
         await expect(page.get_by_text("Tellers are")).to_be_hidden()

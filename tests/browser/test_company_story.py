@@ -28,7 +28,8 @@ from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.shop_network import ShopNetwork
 from tests.conformance.einvoices import schematron
 from tests.support.backups import restore_file, write_file
-from tests.support.buyer_browser import enable_email, find_path, get_text, take_emails
+from tests.support.buyer_browser import enable_email, find_path, take_emails
+from tests.support.email_text import get_text
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.sample_coop import product_records, profile_record

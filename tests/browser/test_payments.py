@@ -28,7 +28,8 @@ from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
 from tests.browser.shop_network import ShopNetwork, fill_cart
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
-from tests.support.buyer_browser import enable_email, get_text, take_emails
+from tests.support.buyer_browser import enable_email, take_emails
+from tests.support.email_text import get_text
 from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe

@@ -10,7 +10,7 @@ import pytest
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import Envelope
 
-from tests.support.buyer_browser import get_text
+from tests.support.email_text import get_text
 from tests.support.pebble import LOCALHOST, PebbleAuthority, find_unused_ports, running_pebble
 
 

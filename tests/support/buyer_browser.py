@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from coopnode.shop.notifications.channels import EmailChannel
+from tests.support.email_text import get_text
 from tests.support.guest_browser import GuestBrowser, hidden_fields
 from tests.support.notifications import take_due_emails
 from tests.support.web_harness import HttpResponse, RunningNode
@@ -28,13 +29,6 @@ async def take_emails(shop: RunningNode) -> list[EmailMessage]:
     """Return the emails to buyers that are due, and mark them as sent."""
     due = await shop.node.write(take_due_emails, shop.node.context, shop.url)
     return [EmailChannel(shop.node.context).build_email(email) for email in due if email.recipient is not None]
-
-
-def get_text(email: EmailMessage) -> str:
-    """Return an email's text without its attachments."""
-    body = email.get_body(("plain",))
-    assert body is not None
-    return str(body.get_content())
 
 
 def find_path(email: EmailMessage, prefix: str) -> str:

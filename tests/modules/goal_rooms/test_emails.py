@@ -23,7 +23,7 @@ from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
 from tests.shop.notifications.scheduling import let_scheduler_run
-from tests.support.buyer_browser import get_text
+from tests.support.email_text import get_text
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member

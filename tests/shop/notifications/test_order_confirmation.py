@@ -7,7 +7,8 @@ from coopnode.shop.legal.rpc_schemas import SetLegalText
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
 from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
 from tests.shop.orders.guest_orders import CORNER, MILL, seller_action
-from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
+from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
+from tests.support.email_text import get_text
 from tests.support.guest_browser import member_ids
 from tests.support.web_harness import LocalCoop, RunningNode
 

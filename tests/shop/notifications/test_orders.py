@@ -28,7 +28,7 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.operations import load_order_view
 from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support import order_environment
-from tests.support.buyer_browser import get_text
+from tests.support.email_text import get_text
 from tests.support.jobs import run_due_jobs
 from tests.support.order_environment import OrderEnvironment
 from tests.support.served_members import serve_member
