@@ -25,7 +25,7 @@ from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
-from coopnode.shop.orders.rpc_schemas import CloseOrder
+from coopnode.shop.orders.rpc_schemas import WriteOffOrder
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, ReverseJournalEntry
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
@@ -72,7 +72,7 @@ def test_year_end(year: TradingYear) -> None:
     with pytest.raises(InvalidInputError, match="until you invoice them: anna 2027-12"):
         year.run(COOP, CloseBooks, period="2027")
     year.run("anna", IssueMonthlyInvoice, customer="bert")
-    assert year.run("anna", CloseOrder, order=debt, date="2027-12-31")["payment"]["status"] == "written_off"
+    assert year.run("anna", WriteOffOrder, order=debt, date="2027-12-31")["payment"]["status"] == "written_off"
     assert env.view_order("bert", debt)["balance_due"]["minor"] == 11_900
     year.run("cara", ReverseJournalEntry, entry=gift, reason="Returned")
     typo = year.record("contribution", "999", name="Bank", date="2027-12-30")
@@ -127,7 +127,7 @@ def test_restore_in_mid_month_changes_no_closed_period(year: TradingYear) -> Non
     before = [year.ask_hledger("anna", period) for period in ("2027", "2028")]
     restore(env, "anna")
     assert [year.ask_hledger("anna", period) for period in ("2027", "2028")] == before
-    year.run("anna", CloseOrder, order=debt, date="2027-12-31")
+    year.run("anna", WriteOffOrder, order=debt, date="2027-12-31")
     assert year.ask_hledger("anna", "2027") == before[0]
 
 
@@ -214,7 +214,7 @@ class RandomHistory:
             *((action, one) for action in ("shipment", "cancel", "receive_return")),
             ("confirm_payment", part | {"payment_id": "sent twice"}),
             ("refund", part),
-            (CloseOrder, {"date": self.get_past_day()}),
+            (WriteOffOrder, {"date": self.get_past_day()}),
         ]
         action, fields = self.rng.choice(steps)
         if isinstance(action, str):

@@ -420,6 +420,18 @@ class CloseOrder(RpcRequest[OrderView], tag="order.close"):
 
     order: str
     not_collected: Annotated[bool, Option("You still have the goods; put them back into stock.")] = False
+
+    def list_permissions(self) -> list[Permission]:
+        """Giving up on money is for those who handle payments. A driver could otherwise hide the cash they took."""
+        return [self.permission] if self.not_collected else [self.permission, Permission.PAYMENTS_WRITE]
+
+
+class WriteOffOrder(RpcRequest[OrderView], tag="order.write_off"):
+    """Book what a buyer owes for delivered goods as a bad debt. The sale, its fee and your claim stay."""
+
+    permission = Permission.PAYMENTS_WRITE
+
+    order: str
     date: Annotated[str, Option("Day of the write-off, such as 2026-12-31. Default: today.")] = ""
 
 

@@ -54,6 +54,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CustomerSummary,
     ListCustomers,
     OrderView,
+    WriteOffOrder,
 )
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
@@ -205,10 +206,8 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(tx, thread_id)
-    has_left = any(row.status is not events.ShipmentStatus.READY or row.received for row in order.shipments)
-    if has_left and not request.not_collected:
-        _write_off(mailbox, thread_id, order, request)
-        return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+    if _have_goods_left(order) and not request.not_collected:
+        return write_off_order(tx, context, WriteOffOrder(request.order))
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
     if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
@@ -222,12 +221,15 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def _write_off(mailbox: MessageBox, thread_id: bytes, order: OrderState, request: CloseOrder) -> None:
-    """Cancel what has not shipped, and write off what is owed for the rest. The caller rolls back on an error."""
+def write_off_order(tx: Transaction, context: NodeContext, request: WriteOffOrder) -> OrderView:
+    """Cancel what has not shipped, and write off what is owed for the rest. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(tx, thread_id)
     if order.is_centrally_billed:
         raise InvalidInputError("This order is settled through the co-op's monthly statement. Ask the treasurer.")
-    if order.balance_due_minor <= 0:
-        raise InvalidInputError("Nothing is owed on this order.")
+    if order.balance_due_minor <= 0 or not _have_goods_left(order):
+        raise InvalidInputError("Nothing is owed for delivered goods on this order.")
     now_ms = mailbox.context.env.now_ms()
     day = parse_past_day(request.date, to_date(now_ms, mailbox.context.config.zone), "date")
     if request.date or not write_offs.is_written_off(mailbox.tx, thread_id, order):
@@ -235,6 +237,11 @@ def _write_off(mailbox: MessageBox, thread_id: bytes, order: OrderState, request
     if any(line.unfulfilled for line in order.lines):
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CANCEL, {})
     mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _have_goods_left(order: OrderState) -> bool:
+    return any(row.status is not events.ShipmentStatus.READY or row.received for row in order.shipments)
 
 
 def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:
@@ -270,5 +277,6 @@ OPERATIONS = (
     mutation(CreateOrder, create_order),
     mutation(CorrectCustomer, correct_customer),
     mutation(CloseOrder, close_order),
+    mutation(WriteOffOrder, write_off_order),
     query(ListCustomers, list_customers),
 )

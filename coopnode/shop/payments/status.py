@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import takewhile
 from typing import Final, Literal, TypeVar
 
 from msgspec import Struct
 
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import QuotedPayment
@@ -106,10 +109,23 @@ def get_due_ms(order: OrderState) -> int | None:
         return None
     if get_payment_kind(order) in PREPAID_KINDS and "due_days" in (method := order.payment_method or {}):
         accepted = next(iter_events(order, OrderEventKind.ACCEPT), None)
-        return None if accepted is None else accepted.message.sent_at_ms + method["due_days"] * DAY_MS
+        return (
+            None if accepted is None else _get_prepayment_due_ms(order, accepted.message.sent_at_ms, method["due_days"])
+        )
     return min(
         (invoice.body["due_ms"] for invoice, _ in list_open_invoices(order) if "due_ms" in invoice.body), default=None
     )
+
+
+def _get_prepayment_due_ms(order: OrderState, accepted_ms: int, due_days: int) -> int:
+    """Return the end of the payment term or, if that would miss the delivery, noon UTC of the day before it."""
+    from coopnode.shop.shipping.delivery_days import get_delivery_day  # which imports this module
+
+    due_ms = accepted_ms + due_days * DAY_MS
+    day, _hours = get_delivery_day(order)
+    with suppress(InvalidInputError):  # It has no day, or another node has sent an invalid one.
+        return min(due_ms, max(accepted_ms + DAY_MS // 2, parse_date_ms(day) - DAY_MS // 2))
+    return due_ms
 
 
 def list_open_invoices(order: OrderState) -> list[tuple[OrderInvoice, int]]:

@@ -175,3 +175,13 @@ def test_several_holidays_are_kept_and_canceled_one_by_one(shop: OrderEnvironmen
 def test_method_is_found_in_any_case(shop: OrderEnvironment) -> None:
     set_days(shop, method="PARCEL", weekdays=[5])
     assert list_published_days(shop)[0] == FRIDAY
+
+
+def test_advance_payment_is_due_before_the_delivery(shop: OrderEnvironment) -> None:
+    run(
+        shop,
+        AddPaymentMethod,
+        method={"kind": "transfer", "iban": "DE89370400440532013000", "account_holder": "Anna", "due_days": 7},
+    )
+    order = shop.buy(("flour", 1), data={"delivery_date": FRIDAY})
+    assert shop.view_order("bert", order)["payment"]["due_ms"] == to_ms("2027-03-04 12:00Z")

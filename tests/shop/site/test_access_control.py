@@ -77,6 +77,8 @@ ACCESS = {
     "/admin/orders/{order}/quote": ("OM", "OM"),
     "/admin/orders/export": ("OMA", ""),
     "/admin/orders/{order}/erase": ("", "OM"),
+    "/admin/orders/{order}/close": ("", "OM"),  # Fulfillment may only close what was not collected.
+    "/admin/orders/{order}/write-off": ("", "OMA"),
     "/admin/orders/{order}/refund": ("", "OMA"),
     "/admin/orders/{order}/invoice": ("", "OMA"),
     "/admin/orders/{order}/new-invoice": ("OMA", "OMA"),

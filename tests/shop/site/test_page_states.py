@@ -159,7 +159,7 @@ async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironmen
             html = "".join((await crawl(session, "/admin")).values())
             for target in sorted(set(re.findall(r'(?:method="post" |form)action="(/admin[^"#]*)', html))):
                 # Left out: forms with side effects, and those whose permission depends on their fields.
-                if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}$", target):
+                if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}(/close)?$", target):
                     assert (await session.post_form(target)).status != 403, (role, target)
             assert ("Accept order</button>" in html) == (role in (Role.MANAGER, Role.FULFILLMENT))
             assert ("Mark as paid</button>" in html) == (role in (Role.MANAGER, Role.ACCOUNTANT))

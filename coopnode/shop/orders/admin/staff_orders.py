@@ -23,6 +23,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CustomerDetails,
     GetOrder,
     ListCustomers,
+    WriteOffOrder,
 )
 from coopnode.shop.orders.schemas import OrderItemInput, PostalAddress
 from coopnode.shop.payments.methods import list_staff_methods
@@ -101,6 +102,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
     page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
     yield operation_route(admin, PATH + "/{order}/close", CloseOrder, PATH + "/{order}?side=seller", ORDER_UPDATED)
+    yield operation_route(
+        admin, PATH + "/{order}/write-off", WriteOffOrder, PATH + "/{order}?side=seller", ORDER_UPDATED
+    )
     yield page.route(CorrectCustomer)
     yield page.action("", CorrectCustomer, ORDER_UPDATED, _parse_correction, to=PATH + "/{order}?side=seller")
 

@@ -370,3 +370,4 @@ def _parse_line(text: str) -> tuple[str, Quantity]:
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
 add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
 add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)
+add_operation(order, rpc_schemas.WriteOffOrder, print_order, "2027-00012 --date 2027-12-31", broadcast=True)
