@@ -39,7 +39,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, loading
+from coopnode.shop.orders import buyer_automation, email_status, loading
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
@@ -388,6 +388,8 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
         if guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id) is not None:
             raise InvalidInputError("These orders belong to a company and are kept until its account is closed.")
+        if loading.load_guest_contact(tx, mailbox.context, row.thread_id)[0].email:
+            email_status.report_to_seller(mailbox, row, is_emailed=False)
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
         elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELED):

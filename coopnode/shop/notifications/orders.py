@@ -18,8 +18,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.buyers.guests import email_limits
-from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
+from coopnode.shop.buyers.guests import email_consent, email_limits
+from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLinkPurpose
 from coopnode.shop.buyers.guests.email_limits import EmailTopic
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.invoices.emails import BILLING_EVENTS, iter_attachments
@@ -39,6 +39,7 @@ from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE,
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import loading as order_loading
 from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders.email_status import has_unapplied_correction, is_stopped_by_site
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
@@ -110,8 +111,14 @@ def _build_guest_email(
         rows = [order_row]
         purpose = EmailPurpose.ORDER_UPDATE
         sender = order_row.member_id.hex()
+    rows = [row for row in rows if not has_unapplied_correction(tx, context, load_order(tx, row.thread_id))]
+    if not rows:
+        return None
     access_token = order_notifications.get_access_token(tx, context, checkout_id)
     page_url = access_token and f"{url}/order/{access_token}"
+    if access_token and not is_verified:  # The address may be mistyped, and the token cannot be taken back.
+        subscription = email_consent.identify_subscription(context, checkout_id, customer.email)
+        page_url = url + email_consent.make_link_path(context, EmailLinkPurpose.ORDER, subscription)
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
     with i18n.use_locale(i18n.parse_locale(language)):
         if kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
@@ -126,7 +133,7 @@ def _build_guest_email(
             attachments=email.attachments,
             files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
             content=email.content,
-            brand=load_brand(tx, context, order_row.member_id, url) if len(rows) == 1 else None,
+            brand=load_brand(tx, context, rows[0].member_id, url) if len(rows) == 1 else None,
         )
     quota = None if is_verified else purpose
     return guest_email.address_with_stop_link(
@@ -144,7 +151,8 @@ def _build_remote_guest_email(
     if (sale := tx.table(OrderTable).get(notice.thread_id, OrderSide.SELLER)) is None:
         return None
     order = load_order(tx, notice.thread_id)
-    if not (address := normalize_email(order_loading.load_customer_details(tx, order).email)):
+    address = normalize_email(order_loading.load_customer_details(tx, order).email)
+    if not address or is_stopped_by_site(order):
         return None
     purchase = replace(sale, side=GUEST_SIDE, member_id=context.member_id)
     catalog = CatalogReader(tx, context)
@@ -168,8 +176,9 @@ def _build_remote_guest_email(
             files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
             content=content,
         )
-    is_first = kind in (OrderEventKind.ACCEPT, OrderEventKind.REJECT)
-    purpose = EmailPurpose.ORDER if is_first else EmailPurpose.ORDER_UPDATE
+    # Only an accepted order has a confirmation whose smaller quota holds its updates back.
+    is_update = bool(order.number) and kind != OrderEventKind.ACCEPT
+    purpose = EmailPurpose.ORDER_UPDATE if is_update else EmailPurpose.ORDER
     return guest_email.address_with_stop_link(context, notification, address, url, purpose, sale.member_id.hex())
 
 

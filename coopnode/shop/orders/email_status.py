@@ -23,8 +23,8 @@ from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE,
 from coopnode.shop.orders import loading, sending
 from coopnode.shop.orders.automatic_texts import EMAIL_RESUMED, EMAIL_STOPPED
 from coopnode.shop.orders.rpc_schemas import BuyerEmailStatus
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import is_email_left_to_seller
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
+from coopnode.shop.payments.status import is_email_left_to_seller, iter_events
 
 _DESCRIPTIONS = {
     "sent": Message("The customer is told of changes by email."),
@@ -46,13 +46,31 @@ def get_email_status(tx: Transaction, context: NodeContext, order: OrderState, a
         return None
     if not address:
         code = "no_address"
+    elif is_email_left_to_seller(order):
+        code = _get_stand_in_code(tx, context, order, address)
+    elif has_unapplied_correction(tx, context, order):
+        code = "stopped"
     elif get_party_member_id(order.buyer) == context.member_id:
         code = _get_local_code(tx, context, order.history[0].message.thread_id)
-    elif is_email_left_to_seller(order):
-        code = _get_stand_in_code(tx, context, order.history[0].message.thread_id, address)
     else:
         code = _get_remote_code(tx, order)
     return BuyerEmailStatus(code, is_told=code in ("sent", "queued"), description=_DESCRIPTIONS[code])
+
+
+def has_unapplied_correction(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return whether the seller has changed an email address that the guest's site does not let them change.
+
+    The site then emails neither address about this order, since the old one may be a stranger's.
+    """
+    if not any(iter_events(order, OrderEventKind.CORRECT_CUSTOMER)) or loading.find_own_checkout(tx, context, order):
+        return False
+    entered = loading.load_customer_details(tx, order, is_corrected=False)
+    return entered.email.lower() != loading.load_customer_details(tx, order).email.lower()
+
+
+def is_stopped_by_site(order: OrderState) -> bool:
+    """Return whether the guest's site has said that the guest gets no email, as after an erasure."""
+    return _is_emailed(order) is False
 
 
 def _get_local_code(tx: Transaction, context: NodeContext, thread_id: bytes) -> str:
@@ -64,12 +82,13 @@ def _get_local_code(tx: Transaction, context: NodeContext, thread_id: bytes) -> 
     return _get_queue_code(tx, thread_id, GUEST_SIDE)
 
 
-def _get_stand_in_code(tx: Transaction, context: NodeContext, thread_id: bytes, address: str) -> str:
+def _get_stand_in_code(tx: Transaction, context: NodeContext, order: OrderState, address: str) -> str:
     if not context.config.smtp_server:
         return "no_server"
-    if tx.table(EmailSubscriptionTable).is_blocked(hash_address(context, address), context.env.now_ms()):
+    is_blocked = tx.table(EmailSubscriptionTable).is_blocked(hash_address(context, address), context.env.now_ms())
+    if is_blocked or is_stopped_by_site(order):
         return "stopped"
-    return _get_queue_code(tx, thread_id, REMOTE_GUEST_SCOPE)
+    return _get_queue_code(tx, order.history[0].message.thread_id, REMOTE_GUEST_SCOPE)
 
 
 def _get_queue_code(tx: Transaction, thread_id: bytes, recipient: str) -> str:
@@ -98,19 +117,25 @@ def _list_reports(order: OrderState) -> list[bool]:
 
 def _is_emailed(order: OrderState) -> bool | None:
     """Return the last word of the buyer's site, or None if it has given none."""
-    reports = _list_reports(order)
-    return reports[-1] if reports else (order.request or {}).get("emails_buyer")
+    if reports := _list_reports(order):
+        return reports[-1]
+    return is_email_left_to_seller(order) or (order.request or {}).get("emails_buyer")
 
 
 def report_to_sellers(tx: Transaction, context: NodeContext, checkout_id: bytes, *, is_emailed: bool) -> None:
     """Tell the other members in a guest's checkout whether email reaches the guest, if that is news to them."""
     mailbox = MessageBox(tx, context)
     for row in tx.table(OrderTable).list_by_cart(checkout_id):
-        if row.member_id == context.member_id or not mailbox.can_auto_reply_in(row.thread_id):
-            continue
-        order = loading.reduce_thread(load_thread(tx, row.thread_id))
-        if order is None or _is_emailed(order) in (None, is_emailed) or len(_list_reports(order)) >= _MAX_REPORTS:
-            continue
-        body = {"event": OrderEventKind.COMMENT.value, "text": EMAIL_RESUMED if is_emailed else EMAIL_STOPPED}
-        with suppress(ProtocolError):  # The thread is full.
-            sending.send_event(mailbox, order, OrderSide.BUYER, body)
+        report_to_seller(mailbox, row, is_emailed=is_emailed)
+
+
+def report_to_seller(mailbox: MessageBox, row: OrderRow, *, is_emailed: bool) -> None:
+    """Like `report_to_sellers`, for one order."""
+    if row.member_id == mailbox.context.member_id or not mailbox.can_auto_reply_in(row.thread_id):
+        return
+    order = loading.reduce_thread(load_thread(mailbox.tx, row.thread_id))
+    if order is None or _is_emailed(order) in (None, is_emailed) or len(_list_reports(order)) >= _MAX_REPORTS:
+        return
+    body = {"event": OrderEventKind.COMMENT.value, "text": EMAIL_RESUMED if is_emailed else EMAIL_STOPPED}
+    with suppress(ProtocolError):  # The thread is full.
+        sending.send_event(mailbox, order, OrderSide.BUYER, body)

@@ -228,7 +228,7 @@ def _index_order(
     )
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(tx, mailbox.context, thread_id, order, previous)
-        if previous is not None:
+        if previous is not None and thread_id not in mailbox.recovered_threads:
             notifications.queue_remote_guest_emails(tx, mailbox.context, order, previous.own_event_count)
     customer = loading.load_customer_details(tx, order) if side is OrderSide.SELLER else CustomerDetails()
     is_written_off = side is OrderSide.SELLER and write_offs.is_written_off(tx, thread_id, order)

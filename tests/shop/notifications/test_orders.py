@@ -19,18 +19,24 @@ from coopnode.common.errors import NodeError
 from coopnode.common.smtp_server import SmtpServer
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
-from coopnode.shop.notifications import scheduler
+from coopnode.shop.notifications import delivery, scheduler
 from coopnode.shop.notifications.channels import send_test_notification
 from coopnode.shop.notifications.rpc_schemas import ChannelTestResult
+from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, NotificationTable
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.operations import load_order_view
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer
 from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support import order_environment
+from tests.support.buyer_browser import find_path
 from tests.support.email_text import get_text
 from tests.support.jobs import run_due_jobs
+from tests.support.message_recovery import catch_up
 from tests.support.order_environment import OrderEnvironment
+from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.smtp import PASSWORD, FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, wait_until
@@ -40,8 +46,8 @@ __all__ = ["inbox", "smtp"]
 
 
 @pytest.fixture
-def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
-    scenario = order_environment.create_environment(tmp_path)
+def market(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[OrderEnvironment]:
+    scenario = order_environment.create_environment(tmp_path, **getattr(request, "param", {}))
     yield scenario
     scenario.net.close()
 
@@ -152,13 +158,13 @@ async def test_operator_can_send_test_notifications(market: OrderEnvironment, sm
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."
 
 
-def order_at_berts(market: OrderEnvironment) -> str:
-    """Order from Anna as a guest of Bert's site, and return the order's ID."""
+def order_as_guest(market: OrderEnvironment, site: str = "bert") -> str:
+    """Order from Anna as a guest of a member's site, and return the order's ID."""
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
     customer = {"name": "Dora", "email": "dora@example.org"}
     where = {"language": "de-CH"}
     market.post.execute(
-        "bert", checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
+        site, checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
     )
     return str(market.list_orders("anna")["orders"][0]["id"])
 
@@ -172,9 +178,90 @@ def get_email_status(market: OrderEnvironment, order: str) -> str:
     return str(view.email_status.code)
 
 
+async def follow_order_link(node: RunningNode, email: EmailMessage) -> str | None:
+    response = await node.get(find_path(email, "/email/order/"))
+    return None if response.status == 404 else str(response.headers["Location"])
+
+
+def list_stand_in_quotas(market: OrderEnvironment, order: str) -> list[EmailPurpose | None]:
+    """Return the quota of each email that Anna is about to send to Bert's guest, oldest first."""
+    context = market.net["anna"].context
+    jobs = context.database.read(
+        lambda tx: tx.table(NotificationTable).list_unsent_emails(bytes.fromhex(order), REMOTE_GUEST_SCOPE)
+    )
+    emails = [context.database.read(delivery.build_notification, context, job, "") for job in reversed(jobs)]
+    return [email.recipient.purpose for email in emails if email and email.recipient]
+
+
+@pytest.mark.parametrize(("site", "status"), [("anna", "sent"), ("bert", "stopped")])
+async def test_correction_cuts_off_a_mistyped_address(
+    market: OrderEnvironment, smtp: FakeSmtpServer, site: str, status: str
+) -> None:
+    configure(market, site, **mail_settings(smtp))
+    order = order_as_guest(market, site)
+    async with serve_member(market.net, site) as node:
+        await run_due_jobs(node.node.jobs)
+        (mistyped,) = (email for email in smtp.received if email["To"] == "dora@example.org")
+        assert "28-signs" not in get_text(mistyped)
+        assert await follow_order_link(node, mistyped) == "/order/28-signs"
+        smtp.received.clear()
+        market.post.execute("anna", rpc(CorrectCustomer), order=order, customer={"email": "nora@example.org"})
+        market.send_event("anna", order, "comment", text="Hello")
+        for _ in range(2):  # The update waits for the confirmation.
+            market.net.clock.tick(minutes=1)
+            await run_due_jobs(node.node.jobs)
+        assert await follow_order_link(node, mistyped) is None
+        assert get_email_status(market, order) == status
+        links = {(email["To"], await follow_order_link(node, email)) for email in smtp.received}
+    assert links == ({("nora@example.org", "/order/28-signs")} if status == "sent" else set())
+
+
+@pytest.mark.parametrize("sender", ["anna", "bert"])
+async def test_erasure_stops_email_and_the_seller_sees_it(
+    market: OrderEnvironment, smtp: FakeSmtpServer, sender: str
+) -> None:
+    configure(market, sender, **mail_settings(smtp))
+    order = order_as_guest(market)
+    market.post.execute("bert", checkout.erase_guest_data, access_token="28-signs")
+    market.send_event("anna", order, "comment", text="Hello")
+    assert get_email_status(market, order) == "stopped"
+    assert list_stand_in_quotas(market, order) == []
+
+
+@pytest.mark.parametrize("market", [{"auto_accept": False}], indirect=True)
+async def test_unaccepted_order_cannot_use_the_quota_for_updates(
+    market: OrderEnvironment, smtp: FakeSmtpServer
+) -> None:
+    configure(market, "anna", **mail_settings(smtp))
+    order = order_as_guest(market)
+    market.send_event("anna", order, "comment", text="Hello")
+    assert set(list_stand_in_quotas(market, order)) == {EmailPurpose.ORDER}
+    market.send_event("anna", order, "accept")
+    market.send_event("anna", order, "comment", text="Hello again")
+    assert list_stand_in_quotas(market, order)[-2:] == [EmailPurpose.ORDER, EmailPurpose.ORDER_UPDATE]
+
+
+async def test_recovered_events_are_not_emailed_again(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    net = market.net
+    order = order_as_guest(market)
+    net.back_up("anna", "backup")
+    net.start("anna")
+    catch_up(market, "anna")
+    market.send_event("anna", order, "comment", text="Hello")
+    market.post.run_maintenance()
+    net.connect("anna")
+    net.stop("anna")
+    net.restore("anna", "backup")
+    net.start("anna")
+    configure(market, "anna", **mail_settings(smtp))
+    catch_up(market, "anna")
+    assert "Hello" in str(market.send_event("anna", order, "comment", text="Back again"))
+    assert len(list_stand_in_quotas(market, order)) == 1
+
+
 async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
     configure(market, "bert", **mail_settings(smtp))
-    order = order_at_berts(market)
+    order = order_as_guest(market)
     assert market.list_orders("bert", side="buyer")["total"] == 0, "guest orders are not listed as the member's"
     market.send_event("anna", order, "comment", text="Hello <b>")
     async with serve_member(market.net, "bert") as node:
@@ -182,7 +269,6 @@ async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnv
         _confirmation, update = smtp.received
         assert update["To"] == "dora@example.org"
         assert "Bestellung" in update["Subject"]
-        assert f"{node.url}/order/28-signs" in get_text(update)
         assert "> Hello <b>" in get_text(update)
         assert "Hello &lt;b&gt;" in (update.get_body(("html",)) or update).get_content()
         stop_path = update["List-Unsubscribe"].strip("<>").removeprefix(node.url)
@@ -190,13 +276,14 @@ async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnv
         assert get_email_status(market, order) == "sent", "a GET by a link scanner stops nothing"
         assert (await node.request("POST", stop_path, data={"List-Unsubscribe": "One-Click"})).status == 200
         await wait_until(lambda: get_email_status(market, order) == "stopped")
+        assert await follow_order_link(node, update) == "/order/28-signs"
         market.send_event("anna", order, "cancel")
         await run_due_jobs(node.node.jobs)
     assert len(smtp.received) == 2
 
 
 def test_seller_sees_that_neither_node_has_a_mail_server(market: OrderEnvironment) -> None:
-    assert get_email_status(market, order_at_berts(market)) == "no_server"
+    assert get_email_status(market, order_as_guest(market)) == "no_server"
 
 
 async def test_seller_emails_for_a_site_without_a_mail_server(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
@@ -204,7 +291,7 @@ async def test_seller_emails_for_a_site_without_a_mail_server(market: OrderEnvir
         return [email for email in smtp.received if email["To"] == "dora@example.org"]
 
     configure(market, "anna", **mail_settings(smtp))
-    order = order_at_berts(market)
+    order = order_as_guest(market)
     market.send_event("anna", order, "comment", text="Hello")
     async with serve_member(market.net, "anna") as node:
         await run_due_jobs(node.node.jobs)
@@ -224,7 +311,7 @@ async def test_seller_emails_for_a_site_without_a_mail_server(market: OrderEnvir
 async def test_seller_sees_a_long_refusal_that_loses_nothing(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
     smtp.replies = 1_000 * ["451 later"]
     configure(market, "bert", **mail_settings(smtp))
-    order = order_at_berts(market)
+    order = order_as_guest(market)
     market.net["bert"].context.write(lambda tx: tx.connection.execute("UPDATE jobs SET attempts = 200").rowcount)
     async with serve_member(market.net, "bert") as node:
         await run_due_jobs(node.node.jobs)
