@@ -26,7 +26,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueM
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
-from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, ReverseJournalEntry
+from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry, ReverseJournalEntry
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
 from tests.modules.trade_accounts.trade_environment import set_terms, ship_orders
@@ -171,6 +171,13 @@ def test_purchase_in_a_period_that_release_0_3_closed_is_carried_over(
     assert (year.export("bert", closed), "FF-1" in year.export("bert", closed, "purchases")) == ("", True)
     balances = year.ask_hledger("bert", ALWAYS)
     assert balances[account] + balances["Assets:Input tax"] == -balances["Liabilities"] == 2_380
+
+
+def test_treasurers_entry_has_their_local_date(year: TradingYear) -> None:
+    appoint_treasurer(year.env.net, "anna")  # in Berlin
+    set_time(year.env, "2027-12-31T23:30Z")
+    year.run("anna", RecordJournalEntry, kind="contribution", amount="7", name="Bank")
+    assert [year.get_annual_figures(period)["result"] for period in ("2027", "2028")] == [0, 700]
 
 
 class RandomHistory:

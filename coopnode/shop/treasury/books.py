@@ -1,4 +1,4 @@
-"""The co-op's books: its signed journal and its members' fees as ledger entries. Days are in UTC.
+"""The co-op's books: its signed journal and its members' fees as ledger entries.
 
 See protocol/spec/treasury.md, section 3.5.
 """
@@ -28,7 +28,7 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.invoices.tax_ids import get_vat_country
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.periods import DateRange, apply_closings, get_month_end
+from coopnode.shop.ledger.periods import ONE_DAY, DateRange, apply_closings, get_month_end
 from coopnode.shop.ledger.postings import TREASURY_METHOD
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
@@ -231,7 +231,7 @@ class CoopBooks:
         return add_bill(entry, invoice["month"], invoice)
 
     def _build_payment(self, payment: JournalEntry) -> LedgerEntry:
-        day = to_date(payment.at_ms, UTC)
+        day = _get_day(payment)
         stamp = self.journal.keys[payment.entry_id][1][:13]  # when it was entered
         entry = replace(
             self._start_entry(payment.entry_id.hex(), payment.kind.value, payment.member_id, day, payment.currency),
@@ -263,7 +263,7 @@ class CoopBooks:
         for (member_id, part_minor), tax_minor in zip(parts.items(), taxes, strict=True):
             entry_id = f"{rebate.entry_id.hex()} {member_id.hex()}"
             entry = replace(
-                self._start_entry(entry_id, REBATE_SHARE, member_id, to_date(rebate.at_ms, UTC), rebate.currency),
+                self._start_entry(entry_id, REBATE_SHARE, member_id, _get_day(rebate), rebate.currency),
                 document_day=to_date(division.at_ms, UTC),
                 sent_ms=division.at_ms,
                 account=Account.REBATES,
@@ -297,6 +297,13 @@ def add_bill(entry: LedgerEntry, month: int, bill: Mapping[str, Any]) -> LedgerE
         tax_minor=tax_minor,
         rounding_minor=bill["amount_minor"] - net_minor - tax_minor,
     )
+
+
+def _get_day(payment: JournalEntry) -> date:
+    """Return the date in the treasurer's time zone, if the record states one that can be, and else in UTC."""
+    day = to_date(payment.at_ms, UTC)
+    near = (day - ONE_DAY, day + ONE_DAY) if day < date.max else ()
+    return next((other for other in near if str(other) == payment.record.get("day")), day)
 
 
 def _get_fee_key(invoice: Mapping[str, Any]) -> _FeeKey:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, to_date
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
@@ -29,7 +29,7 @@ from coopnode.shop.invoices.bank_details import parse_account
 from coopnode.shop.invoices.settings import load_bank_country
 from coopnode.shop.ledger import exports
 from coopnode.shop.ledger.mapping import load_mapping
-from coopnode.shop.ledger.periods import DateRange
+from coopnode.shop.ledger.periods import DateRange, parse_past_day
 from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.rpc_schemas import (
@@ -145,8 +145,10 @@ def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json
     stamps = (key[:13] for key in own_records.get_own_records(tx, context, journal.JOURNAL_COLLECTION))
     stamp = max([now_ms, *(int(digits) + 1 for digits in stamps if digits.isdigit())])
     keys = [f"{stamp:013}-{index:06}-{context.env.random_bytes(4).hex()}".encode() for index in range(len(values))]
+    today = {"at_ms": now_ms, "day": str(to_date(now_ms, context.config.zone))}
     rows = [
-        (journal.JOURNAL_COLLECTION, key, {"at_ms": now_ms} | value) for key, value in zip(keys, values, strict=True)
+        (journal.JOURNAL_COLLECTION, key, value if "at_ms" in value else today | value)
+        for key, value in zip(keys, values, strict=True)
     ]
     own_records.publish_records(tx, context, rows)
     entry_id = journal.derive_entry_id(context.member_id, keys[0])
@@ -301,10 +303,9 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         record["month"] = parse_period(request.period, now_ms).last
     elif request.kind in journal.PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
+    record["day"] = str(parse_past_day(request.date, to_date(now_ms, context.config.zone), "date"))
     if request.date.strip():
-        if (date_ms := parse_date_ms(request.date, "date")) > now_ms:
-            raise InvalidInputError("The date cannot be in the future.")
-        record["at_ms"] = min(now_ms, date_ms + DAY_MS // 2)
+        record["at_ms"] = min(now_ms, parse_date_ms(request.date) + DAY_MS // 2)
     if request.until.strip():
         record["until_ms"] = parse_last_day_ms(request.until, "until")
     if proposal := request.proposal.strip():
