@@ -40,6 +40,9 @@ async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> No
     await check_page(page, "stock-count")
     await shop.node.execute(SetStock("E6", delta_milli=-3_000, reason="sale"))
     await quantity.press_sequentially("40\n")  # with Gil's box, and the three that are sold meanwhile
+    await expect(page.get_by_text("is now 38").first).to_be_visible()
+    await quantity.fill("37")
+    await quantity.press("Enter")
     await expect(page.get_by_text("38 → 36")).to_be_visible()
 
     await page.goto(f"{shop.url}/admin/stock?q=eggs")
@@ -52,3 +55,17 @@ async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> No
     await expect(page.locator(".line-items .price")).to_contain_text(["36 → 41", "−2", "−3", "−1", "+12", "+30"])
     await expect(page.locator(".line-items li")).to_have_count(6)
     await check_page(page, "stock-history")
+
+    await page.goto(f"{shop.url}/admin/stock?q=eggs")
+    await shop.node.execute(SetStock("E6", delta_milli=20_000, reason="receipt"))
+    for answer in ("is now 61", "61 → 60"):
+        await inline.fill("60")
+        await inline.press("Enter")
+        await expect(page.locator("#save-status")).to_contain_text(answer)
+
+    await page.goto(f"{shop.url}/admin/stock/product?sku=E6")
+    await shop.node.execute(SetStock("E6", delta_milli=20_000, reason="receipt"))
+    for answer in ("is now 80", "80 → 79"):
+        await page.locator("[name=quantity0]").fill("79")
+        await page.locator("[name=quantity0]").press("Enter")
+        await expect(page.get_by_text(answer).first).to_be_visible()

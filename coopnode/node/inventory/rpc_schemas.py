@@ -14,6 +14,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import ListingPriceSchema
 from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 
 StatedReason = Literal["receipt", "count", "waste", "sale", "return", "adjustment", "import"]
 MAX_NOTE_CHARS = 200
@@ -117,6 +118,8 @@ class StockChange(Struct):
     delta_milli: int | None = None
     reason: StatedReason | None = None
     """By default a count, or for a delta an adjustment."""
+    sold_milli: Annotated[int, Meta(ge=0, le=MAX_QUANTITY_MILLI)] | None = None
+    """What open orders need of the quantity. If that is more, the difference is kept as a deficit."""
 
 
 class ChangedStockLevel(Struct):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from hashlib import sha256
 
+from msgspec.structs import replace
+
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.money import format_milli
 from coopnode.common.safe_text import sanitize_text
@@ -28,6 +30,7 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
     key = request.idempotency_key
     reference = sha256(key.encode()).digest()[:REFERENCE_BYTES] if key else b""
     levels: dict[str, ChangedStockLevel] = {}
+    deficits: dict[str, int] = {}
     edits = []
     for change in request.changes:
         sku = change.sku
@@ -37,11 +40,14 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
         if sku not in levels:
             quantity_milli = stock_ledger.load_quantity(tx, context, sku)
             levels[sku] = ChangedStockLevel(sku, quantity_milli, previous_milli=quantity_milli)
+            deficits[sku] = stock_ledger.load_deficit(tx, sku, quantity_milli)
         level = levels[sku]
         cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
-        after_milli = _compute_quantity(tx, level.quantity_milli, change, request)
+        after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
         deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
-        edits.append(StockEdit(sku, level.quantity_milli, after_milli, cause, deltas, change.available))
+        edit = StockEdit(sku, level.quantity_milli, after_milli, cause, deltas, change.available)
+        edits.append(edit if deficit_milli == deficits[sku] else replace(edit, deficit_milli=deficit_milli))
+        deficits[sku] = deficit_milli
         level.quantity_milli = after_milli
         level.available = change.available
     stock_ledger.queue_edits(tx, context, edits)
@@ -69,14 +75,19 @@ def _get_reason(change: StockChange) -> StockReason:
     return reason
 
 
-def _compute_quantity(
-    tx: Transaction, before_milli: int | None, change: StockChange, request: ChangeStock
-) -> int | None:
+def _compute_level(
+    tx: Transaction, before_milli: int | None, deficit_milli: int, change: StockChange, request: ChangeStock
+) -> tuple[int | None, int]:
+    """Return the quantity and the deficit after a change."""
     if change.delta_milli is None:
-        if change.quantity_milli is None or change.quantity_milli < 0 or request.counted_at_ms is None:
-            return change.quantity_milli  # The catalog rejects a negative one.
-        moved_milli = stock_ledger.sum_changes_since(tx, change.sku, request.counted_at_ms)
-        return max(0, change.quantity_milli + moved_milli)
+        if change.quantity_milli is None or change.quantity_milli < 0:
+            return change.quantity_milli, 0  # The catalog rejects a negative one.
+        free_milli = change.quantity_milli - (change.sold_milli or 0)
+        if request.counted_at_ms is not None:
+            free_milli += stock_ledger.sum_changes_since(tx, change.sku, request.counted_at_ms)
+        if free_milli <= 0 and change.sold_milli is None:  # "Sold out" says nothing about open orders.
+            return 0, deficit_milli
+        return max(0, free_milli), max(0, -free_milli)
     if before_milli is None:
         raise NodeError("The quantity of '{sku}' is not tracked. Set it first.", sku=change.sku, code="untracked_stock")
     after_milli = before_milli + change.delta_milli
@@ -87,4 +98,5 @@ def _compute_quantity(
             sku=change.sku,
             code="insufficient_stock",
         )
-    return max(0, after_milli)
+    free_milli = max(0, after_milli) - deficit_milli
+    return max(0, free_milli), max(0, -free_milli)

@@ -73,6 +73,8 @@ class StockEdit(Struct, frozen=True):
     available: bool | None = None
     """Stated instead of a quantity."""
     location: str = ""
+    deficit_milli: int | None = None
+    """The new deficit, if it has changed. See `load_deficit`."""
 
 
 def load_quantity(tx: Transaction, context: NodeContext, sku: str, location: str = "") -> int | None:
@@ -80,6 +82,20 @@ def load_quantity(tx: Transaction, context: NodeContext, sku: str, location: str
     key = records.make_stock_key(sku, location)
     value = own_records.get_own_record(tx, context, STOCK, key)
     return None if value is None else records.decode_record(STOCK, key, value).get("quantity_milli")
+
+
+def load_deficit(tx: Transaction, sku: str, quantity_milli: int | None) -> int:
+    """Return how much of a product with this quantity is sold but not there. Incoming goods cover that first."""
+    if quantity_milli != 0:
+        return 0
+    return sum(row.deficit_milli for row in tx.stock_movements.list_latest(sku, 1))
+
+
+def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:
+    """Record that an order no longer needs goods that are not there."""
+    if deficit_milli := load_deficit(tx, sku, load_quantity(tx, context, sku)):
+        cause = StockCause(StockReason.RETURN, reference=order_id)
+        _append(tx, StockEdit(sku, 0, 0, cause, deficit_milli=max(0, deficit_milli - milli)), context.env.now_ms())
 
 
 def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit]) -> None:
@@ -103,7 +119,7 @@ def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit
 def record_edits(tx: Transaction, edits: Sequence[StockEdit], now_ms: int) -> None:
     """Only record the movements. This is for imports, which queue their records in blocks."""
     for edit in edits:
-        if not edit.location and edit.before_milli != edit.after_milli:
+        if not edit.location and (edit.before_milli != edit.after_milli or edit.deficit_milli is not None):
             _append(tx, edit, now_ms)
 
 
@@ -132,6 +148,7 @@ def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
         cause.author,
         cause.note,
         cause.reference,
+        edit.deficit_milli or 0,
     )
     tx.stock_movements.save(row)
     if number % PRUNE_INTERVAL == 0:

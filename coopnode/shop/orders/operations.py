@@ -38,7 +38,16 @@ from coopnode.shop.invoices.rpc_schemas import BillingDetails
 from coopnode.shop.invoices.settings import ACCOUNT_DETAIL, get_detail_key
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import automatic_texts, buyer_automation, handlers, hooks, seller_automation, sending, views
+from coopnode.shop.orders import (
+    automatic_texts,
+    buyer_automation,
+    handlers,
+    hooks,
+    reservations,
+    seller_automation,
+    sending,
+    views,
+)
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
@@ -418,6 +427,8 @@ def send_order_event(
                 recording.discount_refund(mailbox, order, body)
             private = _detach_text(body) if detach_text else None
             message = sending.send_event(mailbox, order, side, body, private)
+            if side is OrderSide.SELLER:
+                reservations.reduce_deficits(mailbox.tx, mailbox.context, thread_id, order, body)
     except ProtocolError as error:
         raise InvalidInputError(
             "Invalid order action: {detail}.", detail=error.detail, code=error.reason.value

@@ -11,6 +11,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from types import MappingProxyType
 
+from msgspec.structs import replace
+
+from coopnode.common.schemas import Json
 from coopnode.node.inventory.hooks import find_stock_source
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state import catalog_merge, fork_report, stock_ledger
@@ -108,13 +111,18 @@ def can_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, thread_i
     """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
     return (
         not guest_limits.is_unsecured(tx, thread_id, order)
-        or any(row.expires_at_ms == MAX_TIME_MS for row in tx.table(OrderTable).list_reservations(thread_id))
+        or is_holding(tx, thread_id)
         or (
             guest_limits.is_within_limit(tx, terms, thread_id, _get_quoted_quantities(order))
             and delivery_days.is_within_limit(tx, context, thread_id, order)
             and codes.is_within_limit(tx, thread_id, order)
         )
     )
+
+
+def is_holding(tx: Transaction, thread_id: bytes) -> bool:
+    """Return whether a placed order holds its goods until the seller responds."""
+    return any(row.expires_at_ms == MAX_TIME_MS for row in tx.table(OrderTable).list_reservations(thread_id))
 
 
 def has_quote_reservations(tx: Transaction, context: NodeContext, skus: Iterable[str]) -> bool:
@@ -217,7 +225,10 @@ def sync_order_stock(
                 fork_report.add_oversold(tx, sku, -left_milli, thread_id.hex())
             reason = StockReason.SALE if left_milli < stock["quantity_milli"] else StockReason.RETURN
             cause = StockCause(reason, reference=thread_id)
-            edits.append(StockEdit(sku, stock["quantity_milli"], max(0, left_milli), cause, sku_movements))
+            deficit_milli = stock_ledger.load_deficit(tx, sku, stock["quantity_milli"])
+            free_milli = left_milli - deficit_milli
+            edit = StockEdit(sku, stock["quantity_milli"], max(0, free_milli), cause, sku_movements)
+            edits.append(replace(edit, deficit_milli=max(0, -free_milli)) if deficit_milli else edit)
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
@@ -230,6 +241,15 @@ def sync_order_stock(
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def reduce_deficits(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, body: Json) -> None:
+    """If the seller's event cancels goods without restocking them, record that they are no longer owed."""
+    if body["event"] != OrderEventKind.CANCEL or body.get("restock", True) or is_group_buy_share(order):
+        return
+    lines = (order.lines[number].quoted | {"quantity": quantity} for number, quantity in body.get("lines", ()))
+    for sku, milli in _sum_quantities_milli(lines).items():
+        stock_ledger.reduce_deficit(tx, context, sku, milli, thread_id)
 
 
 def sum_unpacked_milli(tx: Transaction, skus: Sequence[str]) -> Counter[str]:

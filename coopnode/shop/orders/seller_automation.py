@@ -82,7 +82,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         lambda: reservations.can_hold(mailbox.tx, context, terms, thread_id, order),
     )
     # A buyer who was asked to pay first may have done so. Their price stays, and the seller decides.
-    if not has_use and not _was_asked_to_prepay(order):
+    if not has_use and not was_told(order, automatic_texts.NOT_RESERVED):
         send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
@@ -90,36 +90,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
-    if order.status is OrderStatus.ORDERED and has_use and not is_waiting:
-        is_near = customers.is_within_radius(mailbox.tx, context, order)
-        if refusal := _find_refusal(mailbox.tx, context, terms, order, is_near=is_near):
-            reject_order(mailbox, order, refusal)
-            return
-        if not _can_honor_quote(mailbox.tx, context, terms, thread_id, order) or not delivery_days.has_place(
-            mailbox.tx, context, thread_id, order
-        ):
-            send_quote(mailbox, thread_id, order)
-            return
-        has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
-            mailbox, thread_id, order
-        )
-        if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order):
-            reservations.clear_cooldown(mailbox.tx, order)
-            delivery_days.take_place(mailbox.tx, thread_id, order)
-        if _awaits_tax(mailbox.tx, terms, order):
-            _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
-        elif not has_credit:
-            _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
-        elif not can_hold:
-            _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
-        elif not is_near and not is_entered_by_seller(order):
-            _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
-        elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
-            number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
-            sending.send_event(
-                mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number}
-            )
-            return
+    if order.status is OrderStatus.ORDERED and has_use and not is_waiting and _review(mailbox, terms, thread_id, order):
+        return
     if body := repricing.reprice_after_cancellation(mailbox, order):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return
@@ -129,6 +101,56 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     details_email.queue_details(mailbox.tx, context, thread_id, order)
+
+
+def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+    """Accept, reject or requote a placed order and return True, or leave it waiting."""
+    context = mailbox.context
+    if was_told(order, automatic_texts.RUN_SHORT):  # Only the seller knows what is left for it.
+        return False
+    is_near = customers.is_within_radius(mailbox.tx, context, order)
+    refusal = _find_refusal(mailbox.tx, context, terms, order, is_near=is_near)
+    if (
+        refusal
+        or not _can_honor_quote(mailbox.tx, context, terms, thread_id, order)
+        or not delivery_days.has_place(mailbox.tx, context, thread_id, order)
+    ):
+        if _is_only_commented(mailbox.tx, thread_id, order) and not _awaits_tax(mailbox.tx, terms, order):
+            return False
+        if refusal:
+            reject_order(mailbox, order, refusal)
+        else:
+            send_quote(mailbox, thread_id, order)
+        return True
+    has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
+        mailbox, thread_id, order
+    )
+    if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order):
+        reservations.clear_cooldown(mailbox.tx, order)
+        delivery_days.take_place(mailbox.tx, thread_id, order)
+    if _awaits_tax(mailbox.tx, terms, order):
+        _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
+    elif not has_credit:
+        _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
+    elif not can_hold:
+        _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
+    elif not is_near and not is_entered_by_seller(order):
+        _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
+    elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
+        number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
+        sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
+        return True
+    return False
+
+
+def _is_only_commented(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether an order was reviewed and left waiting, and its latest event is a mere comment or a move."""
+    latest = order.history[-1]
+    if latest.kind is not OrderEventKind.COMMENT:
+        return False
+    if latest.body.get("text") in (*automatic_texts.HOLD_MESSAGES, automatic_texts.PAYMENT_DETAILS_REVOKED):
+        return False
+    return was_told(order, *automatic_texts.HOLD_MESSAGES) or reservations.is_holding(tx, thread_id)
 
 
 def _find_refusal(
@@ -305,9 +327,9 @@ def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> No
         )
 
 
-def _was_asked_to_prepay(order: OrderState) -> bool:
-    texts = (event.body.get("text") for event in order.history if event.side is OrderSide.SELLER)
-    return automatic_texts.NOT_RESERVED in texts
+def was_told(order: OrderState, *texts: str) -> bool:
+    """Return whether the seller has sent any of these texts."""
+    return any(event.side is OrderSide.SELLER and event.body.get("text") in texts for event in order.history)
 
 
 def _can_honor_quote(

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import csv
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import load_quantity
@@ -154,7 +156,12 @@ def test_waiting_orders_are_listed_moved_and_cut(shop: OrderEnvironment) -> None
     run(shop, SetHoliday, first_day=SATURDAY, last_day=SATURDAY)
     assert run(shop, UpdateOrders, action="move", new_date=SATURDAY)["warning"]
     assert run(shop, GetDeliveryList, date=SATURDAY)["waiting"] == orders[1:]
-    assert not run(shop, ReportShortage, sku="flour", available=3)["skipped"]
+    for _ in range(2):
+        (held,) = run(shop, ReportShortage, sku="flour", available=3)["skipped"]
+        view = shop.view_order("bert", held["id"])
+        assert view["status"] == "ordered"
+        assert "have run short" in str(view)
+    shop.send_event("anna", held["id"], "accept", lines=[[0, 1]])
     cut, rejected = (shop.view_order("bert", order) for order in orders[1:])
     assert (cut["lines"][0]["quantity"], cut["delivery_date"], rejected["status"]) == (1, SATURDAY, "rejected")
 
@@ -164,7 +171,28 @@ def test_waiting_order_can_be_accepted_after_the_cutoff(shop: OrderEnvironment) 
     shop.buy()
     waiting = shop.buy()
     set_time(shop, f"{TUESDAY} 06:00Z")
+    for member in ("anna", "bert"):
+        shop.send_event(member, waiting, "comment", text="Hello")
     assert update(shop, "accept", date=TUESDAY) == [waiting]
+
+
+def test_comment_does_not_requote_an_order_that_awaits_the_seller(shop: OrderEnvironment) -> None:
+    context = shop.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=False)
+    order = shop.buy(("flour", 2))
+    run(shop, SetStock, sku="flour", quantity_milli=1_000)
+    shop.send_event("bert", order, "comment", text="Hello")
+    assert shop.view_order("anna", order)["status"] == "ordered"
+
+
+def test_shortage_changes_stock_only_by_what_is_missing(shop: OrderEnvironment, orders: list[str]) -> None:
+    context = shop.net["anna"].context
+    run(shop, ReportShortage, sku="flour", available=9)
+    assert context.database.read(load_quantity, context, "flour") == 41_000
+    run(shop, ReportShortage, sku="flour", available=1, date=TUESDAY)
+    for order in orders:
+        shop.send_event("bert", order, "cancel")
+    assert context.database.read(load_quantity, context, "flour") == 1_000
 
 
 def test_only_the_seller_cancels_without_restocking(shop: OrderEnvironment, orders: list[str]) -> None:

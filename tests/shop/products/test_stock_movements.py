@@ -15,6 +15,7 @@ from coopnode.node.state import stock_ledger
 from coopnode.shop.imports import journal
 from coopnode.shop.imports.rpc_schemas import UndoImport
 from coopnode.shop.orders.reservations import sum_unpacked_milli
+from coopnode.shop.products.admin.recounts import find_recounts
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.support.order_environment import OrderEnvironment, create_environment
 
@@ -105,3 +106,24 @@ def test_history_stays_short_and_still_adds_up(shop: ImportingShop, monkeypatch:
     monkeypatch.setattr(stock_ledger, "MAX_MOVEMENTS", 2)
     shop.execute(ChangeStock(95 * [StockChange("flour", delta_milli=1_000)]))
     assert list_movements(shop) == [("balance", 153, ""), ("adjustment", 1, ""), ("adjustment", 1, "")]
+
+
+def test_deficit_is_covered_before_anything_goes_on_sale(market: OrderEnvironment, shop: ImportingShop) -> None:
+    order = market.buy(("flour", 10))
+    shop.execute(ChangeStock([StockChange("flour", 4_000, sold_milli=10_000)]))
+    shop.execute(SetStock("flour", 0))
+    assert shop.execute(SetStock("flour", delta_milli=2_000, reason="receipt")).quantity_milli == 0
+    market.send_event("anna", order, "cancel", lines=[[0, 1]], restock=False)
+    market.send_event("anna", order, "cancel", lines=[[0, 1]])
+    market.send_event("bert", order, "cancel")
+    assert list_movements(shop)[-1] == ("return", 6, "")
+
+
+def test_count_is_in_doubt_once_goods_leave_the_shelf(market: OrderEnvironment, shop: ImportingShop) -> None:
+    earlier = market.buy(("flour", 2))
+    count = shop.context, ["flour"], shop.context.env.now_ms(), {"flour": 2_000}
+    market.net.clock.tick(minutes=1)
+    market.buy(("flour", 3))
+    assert not shop.context.database.read(find_recounts, *count)
+    market.send_event("anna", earlier, "shipment", status="shipped")
+    assert shop.context.database.read(find_recounts, *count)

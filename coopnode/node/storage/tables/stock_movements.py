@@ -18,6 +18,7 @@ CREATE TABLE stock_movements (
     author TEXT NOT NULL,
     note TEXT NOT NULL,
     reference BLOB NOT NULL,
+    deficit_milli INTEGER NOT NULL,
     PRIMARY KEY (sku, number)
 ) STRICT, WITHOUT ROWID;
 """
@@ -38,6 +39,8 @@ class StockMovementRow(Struct, frozen=True):
     note: str = ""
     reference: bytes = b""
     """The ID of the order, or the idempotency key of the request."""
+    deficit_milli: int = 0
+    """How much was then sold but not there. The catalog has no negative quantities."""
 
     @property
     def change_milli(self) -> int:

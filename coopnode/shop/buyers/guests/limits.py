@@ -7,12 +7,13 @@ beyond it holds nothing, and waits for payment or the seller.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import takewhile
 
 import msgspec
 
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import is_guest_party
-from coopnode.protocol.orders.events import ShipmentStatus
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests.rpc_schemas import GuestLimits
@@ -60,9 +61,9 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
 
 
 def is_waiting(order: OrderState) -> bool:
-    """Return whether an order was beyond the limit, and nothing has happened to it since."""
-    latest = order.history[-1]
-    is_told = latest.side is OrderSide.SELLER and latest.body.get("text") == NOT_RESERVED
+    """Return whether an order was beyond the limit, and has had nothing but comments since."""
+    comments = takewhile(lambda event: event.kind is OrderEventKind.COMMENT, reversed(order.history))
+    is_told = any(event.side is OrderSide.SELLER and event.body.get("text") == NOT_RESERVED for event in comments)
     return is_told and order.status is OrderStatus.ORDERED
 
 

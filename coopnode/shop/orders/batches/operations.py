@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+
+from msgspec.structs import replace
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
@@ -17,13 +19,14 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import loading, sending
+from coopnode.shop.orders import loading, reservations, sending
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.batches.lists import iter_demand, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkOrder, BulkResult, BulkStep
-from coopnode.shop.orders.batches.steps import STEPS, BulkSale, remove_missing
+from coopnode.shop.orders.batches.steps import STEPS, BulkSale, announce_shortage, remove_missing, stays_on_hold
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.operations import STATUS_FILTERS, find_order, load_order, select_sales
 from coopnode.shop.orders.rpc_schemas import OrderQuery
@@ -33,6 +36,7 @@ from coopnode.shop.shipping import delivery_days
 MAX_REASON_BYTES = 500
 """The limit of the `reason` of an event."""
 MAX_MESSAGE_BYTES = 4_000
+_ON_HOLD = i18n.Message("It is on hold and cannot be supplied in full. Open it to accept a part or reject it.")
 
 
 def update_orders(tx: Transaction, context: NodeContext, request: schemas.UpdateOrders) -> BulkResult:
@@ -69,7 +73,7 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
 def report_shortage(tx: Transaction, context: NodeContext, request: schemas.ReportShortage) -> BulkResult:
     """Cancel what cannot be supplied of a product. Repeating it changes nothing. Raises InvalidInputError."""
     text = _parse_text(request.text, is_reason=True)
-    left = parse_quantity_input(str(request.available))
+    available = parse_quantity_input(str(request.available))
     rows = select_sales(tx, context, request, [OrderStatus.ORDERED, OrderStatus.ACCEPTED], MAX_BULK_ORDERS)
     orders = list(iter_orders(tx, sorted(rows, key=lambda row: not row.number)))  # Promises come first.
     if not any(line.quoted["sku"] == request.sku for _row, order in orders for line in order.lines):
@@ -77,8 +81,8 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
     terms = SellerTerms(tx, context, context.member_id)
     listing = terms.get_listing(request.sku)
     quantity_step = get_quantity_step(listing or {})
-    result = BulkResult([], [], [])
-    is_short = False
+    left = available
+    cuts = []
     for row, order in orders:
         missing = {}
         for number, quantity in iter_demand(order):
@@ -87,21 +91,39 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
                 left -= share
                 if share < quantity:
                     missing[number] = quantity - share
-                    is_short = True
-        if missing or not order.number:
-            sale = BulkSale(tx, context, row.thread_id, order, text)
-            _try_step(partial(remove_missing, missing), sale, row, result, must_tell=bool(missing))
-    if listing is not None and not request.keep_selling and (is_short or not left):
-        is_counted = "quantity_milli" in terms.get_stock(request.sku)
-        change = StockChange(request.sku, quantity_milli=0) if is_counted else StockChange(request.sku, available=False)
+        cuts.append((BulkSale(tx, context, row.thread_id, order, text), row, missing))
+    result = BulkResult([], [], [])
+    if _cut_orders(cuts, result) and listing is not None and not request.keep_selling:
+        change = StockChange(request.sku, available=False)
+        if "quantity_milli" in terms.get_stock(request.sku):
+            # The shares of held orders stay in stock. What skipped and other orders need becomes a deficit.
+            sold_milli = reservations.sum_unpacked_milli(tx, [request.sku])[request.sku]
+            change = StockChange(request.sku, int((available - left) * 1_000), sold_milli=sold_milli)
         change_stock(tx, context, ChangeStock([change]))
     return result
 
 
+def _cut_orders(cuts: Sequence[tuple[BulkSale, OrderRow, Mapping[int, Quantity]]], result: BulkResult) -> bool:
+    """Take what is missing, by line, out of each order. Return whether any buyer now knows of a shortage."""
+    if not any(missing for _sale, _row, missing in cuts):
+        return False
+    is_short = False
+    for sale, row, missing in cuts:
+        if stays_on_hold(sale.order, missing):
+            if missing and _try_step(announce_shortage, sale, row, result, must_tell=True):
+                is_short = True
+                result.skipped.append(replace(result.updated.pop(), reason=_ON_HOLD))
+        elif missing:
+            is_short |= _try_step(partial(remove_missing, missing), sale, row, result, must_tell=True)
+        elif not sale.order.number:
+            _try_step(STEPS[BulkStep.ACCEPT], sale, row, result, must_tell=False)
+    return is_short
+
+
 def _try_step(
     step: Callable[[BulkSale], None], sale: BulkSale, row: OrderRow, result: BulkResult, *, must_tell: bool
-) -> None:
-    """Take a step completely or not at all, and add the order to *result*."""
+) -> bool:
+    """Take a step completely or not at all, add the order to *result*, and return whether it was taken."""
     with sale.context.isolate(sale.tx) as outcome:
         step(sale)
     customer = loading.load_customer_details(sale.tx, sale.order)
@@ -118,6 +140,7 @@ def _try_step(
         result.skipped.append(entry)
     else:
         raise outcome.error
+    return outcome.error is None
 
 
 def _parse_text(text: str, *, is_reason: bool) -> str:

@@ -17,8 +17,8 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, Shipmen
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders import descriptions, handlers, operations, seller_automation, sending
-from coopnode.shop.orders.batches.lists import list_open_shipments
+from coopnode.shop.orders import automatic_texts, descriptions, handlers, operations, seller_automation, sending
+from coopnode.shop.orders.batches.lists import iter_demand, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.shipping.delivery_days import get_delivery_day
@@ -63,6 +63,20 @@ def remove_missing(missing: Mapping[int, Quantity], sale: BulkSale) -> None:
         _accept(sale, lines=rest, text=reason if missing else "")
     else:
         sale.send(OrderEventKind.REJECT, reason=reason)
+
+
+def stays_on_hold(order: OrderState, missing: Mapping[int, Quantity]) -> bool:
+    """Return whether an order was held for review, and has goods left that a shortage must not promise."""
+    if order.number or not seller_automation.was_told(order, *automatic_texts.HOLD_MESSAGES):
+        return False
+    return dict(iter_demand(order)) != missing
+
+
+def announce_shortage(sale: BulkSale) -> None:
+    """Tell the buyer of a held order, once. From then on, only the seller can accept it."""
+    for text in (automatic_texts.RUN_SHORT, sale.text):
+        if text and not seller_automation.was_told(sale.order, text):
+            sale.send(OrderEventKind.COMMENT, text=text)
 
 
 def _take_next_step(sale: BulkSale) -> None:

@@ -24,6 +24,7 @@ from coopnode.node.server.headers import start_download
 from coopnode.node.storage import Transaction
 from coopnode.shop.imports.exporters.registry import FORMATS
 from coopnode.shop.imports.rpc_schemas import ExportInventory
+from coopnode.shop.products.admin.recounts import find_recounts
 from coopnode.shop.products.admin.stock_notices import describe_movements, name_movements
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -78,14 +79,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Set or adjust a listing's stock. Returns JSON to scripts and a redirect to forms."""
         change = parse_stock_change(form.get("sku", ""), form.get("quantity", ""))
         counted_at_ms = read_integer(form, "counted_at_ms")
+        context = admin.node.context
+        wants_json = "application/json" in request.headers.get("Accept", "")
+        counted = [change.sku] if change.delta_milli is None else []
+        if recounts := await admin.node.read(find_recounts, context, counted, counted_at_ms):
+            if not wants_json:
+                raise InvalidInputError(recounts[change.sku])
+            question = recounts[change.sku].translate()
+            return web.json_response({"saved": False, "question": question, "counted_at_ms": context.env.now_ms()})
         update = SetStock(change.sku, change.quantity_milli, None, change.delta_milli, counted_at_ms=counted_at_ms)
         result = await admin.execute(request, update)
-        if "application/json" in request.headers.get("Accept", ""):
+        if wants_json:
             answer = {
                 "saved": True,
                 "quantity": format_quantity(result.quantity_milli),
                 "change": describe_change(result),
-                "counted_at_ms": admin.node.context.env.now_ms(),
+                "counted_at_ms": context.env.now_ms(),
             }
             return web.json_response(answer)
         return lists.return_to_list(INVENTORY_PATH, form, SAVED, **await admin.node.read(name_movements, [result]))

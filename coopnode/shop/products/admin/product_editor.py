@@ -33,6 +33,7 @@ from coopnode.protocol.catalog.records import ALLERGENS
 from coopnode.shop.products.admin.images import ImageUploader
 from coopnode.shop.products.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.shop.products.admin.product_form import ProductForm, VariantRow, format_listing
+from coopnode.shop.products.admin.recounts import find_recounts
 from coopnode.shop.products.admin.stock_notices import describe_movements, name_movements
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors, read_integer
@@ -91,7 +92,13 @@ class ProductEditor:
         if command != "add_variants" and (sku or not command):
             save = product.build_request(before, saved, errors)
             save = save and replace(save, counted_at_ms=counted_at_ms)
-            if save is not None and (result := await self._save(request, save, product, errors)):
+            counted = [item.sku for item in save.variants if item.quantity_milli is not None] if save else []
+            if recounts := await self._node.read(find_recounts, self._node.context, counted, counted_at_ms):
+                counted_at_ms = None
+                for index, row in enumerate(product.rows):
+                    if row.saved_sku in recounts:
+                        errors[f"quantity{index}"] = recounts[row.saved_sku]
+            elif save is not None and (result := await self._save(request, save, product, errors)):
                 changes = await self._node.read(name_movements, result.levels if sku else [])
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."), **changes)

@@ -26,10 +26,12 @@ from coopnode.node.inventory.rpc_schemas import (
 )
 from coopnode.node.inventory.stock_input import describe_change, parse_stock_change
 from coopnode.node.server.api import catalog
+from coopnode.node.state.stock_ledger import load_deficit
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.reservations import sum_unpacked_milli
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.products.admin.inventory import INVENTORY_PATH, list_categories, parse_stock_quantity
+from coopnode.shop.products.admin.recounts import find_recounts
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors, read_integer
@@ -72,10 +74,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Save the filled rows, all or none, and show their old and new quantities."""
         errors = FormErrors()
         changes = []
+        rows = {form[f"sku{row}"]: row for row in _list_rows(form)}
         for row in _list_rows(form):
             with errors.catch(f"quantity{row}"):
                 if form.get(f"quantity{row}", "").strip():
                     changes.append(_parse_row(_get_sheet(request), form, row))
+        counted_at_ms = read_integer(form, "counted_at_ms")
+        counted = [change.sku for change in changes if change.delta_milli is None]
+        unpacked = {sku: parse_stock_quantity(form.get(f"unpacked{rows[sku]}") or "0") for sku in counted}
+        recounts = await admin.node.read(find_recounts, context, counted, counted_at_ms, unpacked)
+        errors.update({f"quantity{rows[sku]}": question for sku, question in recounts.items()})
         if not errors:
             with errors.catch():
                 if not changes:
@@ -83,7 +91,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 # The browser's back button brings back a used key. Other numbers are then another delivery.
                 key = form.get("key", "") and f"{form['key']} {changes}"
                 note = form.get("note", "").strip()[:MAX_NOTE_CHARS]
-                counted_at_ms = read_integer(form, "counted_at_ms")
                 batch = ChangeStock(changes, note=note, counted_at_ms=counted_at_ms, idempotency_key=key)
                 result = await admin.execute(request, batch)
                 return await _render_sheet(
@@ -121,7 +128,8 @@ async def _render_sheet(
         # A rejected form keeps its products, so that no number ends up beside another one.
         items = load_items(tx, (entered[f"sku{row}"] for row in _list_rows(entered))) or matches.products
         unpacked = sum_unpacked_milli(tx, [item.sku for item in items]) if sheet == "count" else {}
-        defaults = {"key": context.env.random_bytes(16).hex(), "counted_at_ms": context.env.now_ms(), "note": ""}
+        deficits = {item.sku: load_deficit(tx, item.sku, 0) for item in items if item.quantity == "0"}
+        defaults = {"key": context.env.random_bytes(16).hex(), "note": ""}
         return {
             "sheet": sheet,
             "items": items,
@@ -130,7 +138,8 @@ async def _render_sheet(
             "saved": list(
                 zip(load_items(tx, (level.sku for level in saved)), map(describe_change, saved), strict=True)
             ),
-            "form": {**defaults, **entered, "q": text, "category": category},
+            "form": {**defaults, **entered, "q": text, "category": category, "counted_at_ms": context.env.now_ms()},
+            "deficits": {sku: money.format_milli(milli) for sku, milli in deficits.items() if milli},
             "shortages": dict(shortages),
             "errors": errors,
             "categories": list_categories(tx),
@@ -164,7 +173,7 @@ def _parse_row(sheet: str, form: Form, row: int) -> StockChange:
         return StockChange(sku, delta_milli=delta_milli, reason="waste" if delta_milli else None)
     if milli is None:
         return change
-    return StockChange(sku, quantity_milli=max(0, milli - _parse_sold(form, row)))
+    return StockChange(sku, quantity_milli=milli, sold_milli=_parse_sold(form, row))
 
 
 def _parse_sold(form: Form, row: int) -> int:

@@ -17,20 +17,30 @@ async function saveQuantity(form) {
     });
     if (!response.ok) throw new Error(response.statusText);
     const result = await response.json();
-    input.value = input.defaultValue = result.quantity;
     form.elements.counted_at_ms.value = result.counted_at_ms;
+    if (!result.saved) {
+      input.value = input.defaultValue = "";
+      showProblem(form, result.question);
+      return;
+    }
+    input.value = input.defaultValue = result.quantity;
     form.parentElement.dataset.change = result.change;
     input.readOnly = false;
     input.setCustomValidity("");
     form.classList.add("done");
     statusMessage.textContent = `${statusMessage.dataset.saved} ${result.change}`;
   } catch {
-    input.readOnly = false;
-    form.classList.add("invalid");
-    input.setCustomValidity(statusMessage.dataset.failed);
-    input.reportValidity();
-    statusMessage.textContent = statusMessage.dataset.failed;
+    showProblem(form, statusMessage.dataset.failed);
   }
+}
+
+function showProblem(form, text) {
+  const input = form.elements.quantity;
+  input.readOnly = false;
+  form.classList.add("invalid");
+  input.setCustomValidity(text);
+  input.reportValidity();
+  statusMessage.textContent = text;
 }
 
 for (const form of document.querySelectorAll("form.count")) {
