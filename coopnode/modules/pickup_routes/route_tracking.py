@@ -23,7 +23,7 @@ from coopnode.shop.orders import buyer_automation, loading
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)

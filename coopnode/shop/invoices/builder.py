@@ -51,7 +51,7 @@ from coopnode.shop.invoices.models import (
 )
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
 from coopnode.shop.payments.status import DOOR, get_method_kind, iter_events
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.taxes.models import TaxOrigin
 

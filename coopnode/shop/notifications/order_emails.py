@@ -39,7 +39,7 @@ from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
-from coopnode.shop.shipping.delivery_days import get_new_day
+from coopnode.shop.shipping.order_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
 
 _ATTACHED_KINDS = (LegalTextKind.TERMS, LegalTextKind.WITHDRAWAL, LegalTextKind.IMPRINT)

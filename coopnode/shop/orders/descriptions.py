@@ -21,7 +21,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.shop.payments.status import is_entered_by_seller
-from coopnode.shop.shipping.delivery_days import get_new_day
+from coopnode.shop.shipping.order_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""

@@ -22,7 +22,7 @@ from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.status import mark_overdue
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""

@@ -19,7 +19,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.tables.orders import OrderTable, SaleIndexRow
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 BACKFILL_BATCH_SIZE = 300
 _DIAERESIS = "\N{COMBINING DIAERESIS}"

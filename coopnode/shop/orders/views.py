@@ -54,7 +54,7 @@ from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
-from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
 
@@ -99,7 +99,7 @@ def build_order_view(
     collector_id = placement.get("collector")
     method = order.shipping_method
     pending = order.pending_amendment
-    delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
+    delivery_date, delivery_hours = get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
     deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order) if side is OrderSide.SELLER else None
     customer = loading.load_customer_details(mailbox.tx, order)
@@ -416,7 +416,7 @@ def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
                 method,
                 compute_quote_total(order.quote, index).total_minor,
                 order.currency,
-                delivery_days.get_quoted_days(order.quote, index),
+                get_quoted_days(order.quote, index),
             )
             for index, method in enumerate(order.quote["shipping_methods"])
         ),

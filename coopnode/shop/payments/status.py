@@ -20,6 +20,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
 from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 _StatusT = TypeVar("_StatusT", bound=str)
 CHECK: Final = "check"
@@ -119,8 +120,6 @@ def get_due_ms(order: OrderState) -> int | None:
 
 def _get_prepayment_due_ms(order: OrderState, accepted_ms: int, due_days: int) -> int:
     """Return the end of the payment term or, if that would miss the delivery, noon UTC of the day before it."""
-    from coopnode.shop.shipping.delivery_days import get_delivery_day  # which imports this module
-
     due_ms = accepted_ms + due_days * DAY_MS
     day, _hours = get_delivery_day(order)
     with suppress(InvalidInputError):  # It has no day, or another node has sent an invalid one.

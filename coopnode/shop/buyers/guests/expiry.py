@@ -26,7 +26,8 @@ from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts
 from coopnode.shop.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
-from coopnode.shop.shipping import delivery_days, schedules
+from coopnode.shop.shipping import schedules
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 AFTER_HOLIDAY_MS = 7 * DAY_MS
 """Time to collect goods and to record payments once a shop has reopened."""
@@ -81,7 +82,7 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
     is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
     if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
         since_ms = latest.message.sent_at_ms
-        day, _hours = delivery_days.get_delivery_day(order)
+        day, _hours = get_delivery_day(order)
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
         return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)

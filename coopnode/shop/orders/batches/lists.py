@@ -31,7 +31,7 @@ from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.status import is_awaiting_payment, is_paid_in_person
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 DELIVERY_COLUMNS = (
     *("order", "status", "date", "method", "name", "street", "postcode", "city", "region", "country"),

@@ -21,7 +21,7 @@ from coopnode.shop.orders import automatic_texts, descriptions, handlers, operat
 from coopnode.shop.orders.batches.lists import iter_demand, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
-from coopnode.shop.shipping.delivery_days import get_delivery_day
+from coopnode.shop.shipping.order_days import get_delivery_day
 
 
 class BulkSale(Struct, frozen=True):
