@@ -25,7 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
+from coopnode.shop.shipping.order_days import get_delivery_day, get_moved_day, get_quoted_days
 from coopnode.shop.shipping.schedules import MAX_CLOSED_PERIODS, DeliverySchedule
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.shipping.tables import DeliveryBookingTable
@@ -111,7 +111,7 @@ def has_place(
 
     Staff may give it one after the cut-off, which is when they pack, or by moving it to any day.
     """
-    if _get_moved_day(order) or get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
+    if get_moved_day(order) or get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
     booking = get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:

@@ -22,13 +22,14 @@ def get_delivery_day(order: OrderState) -> tuple[str, str]:
     """Return the day as YYYY-MM-DD, as agreed or since moved, and its hours; both are empty if there is none."""
     placement = order.placement or {}
     days = get_quoted_days(order.quote, placement.get("shipping_method", -1))
-    if moved := _get_moved_day(order):
+    if moved := get_moved_day(order):
         return moved, days.hours if days else ""
     day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
 
 
-def _get_moved_day(order: OrderState) -> str:
+def get_moved_day(order: OrderState) -> str:
+    """Return the day to which the seller last moved an order, or ""."""
     if order.placement is None:
         return ""
     for event in reversed(order.history):
