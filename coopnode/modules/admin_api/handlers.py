@@ -154,8 +154,18 @@ def _to_stock_level(item: InventoryItem) -> StockLevel:
 
 
 def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeResult:
-    change = msgspec.structs.asdict(_parse_stock_change(call.path["sku"], body))
-    result = call.execute(SetStock(**change, note=body.note, counted_at_ms=body.counted_at_ms))
+    change = _parse_stock_change(call.path["sku"], body)
+    result = call.execute(
+        SetStock(
+            sku=change.sku,
+            quantity_milli=change.quantity_milli,
+            available=change.available,
+            delta_milli=change.delta_milli,
+            reason=change.reason,
+            note=body.note,
+            counted_at_ms=body.counted_at_ms,
+        )
+    )
     return _load_changed_stock(call, result.sku, result.previous_milli)
 
 
