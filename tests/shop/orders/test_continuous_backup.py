@@ -144,7 +144,8 @@ async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_ar
     await image.node.execute(RotateKey(sheet))
     await wait_until(lambda: image.context.database.read(key_acceptance.is_accepted, image.context))
     await image.node.continuous_backup.run_round()
-    (accident,) = (await image.node.execute(DiagnoseNode())).accidents
+    # The new key drops the connections, and the note that the node is cut off outlasts that for a moment.
+    (accident,) = (row for row in (await image.node.execute(DiagnoseNode())).accidents if row.code != "cut_off")
     assert accident.code == "outdated_copy"
     assert "previous recovery sheet" in str(accident.advice)
     assert "outdated_copy" in [alert.code for alert in await image.node.read(get_alerts, image.context)]
