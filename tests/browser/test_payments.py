@@ -111,8 +111,9 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(transfer.locator("figure svg")).to_be_visible()
     await expect(transfer.get_by_text("The shop also emails you")).to_be_visible()
     await expect(card.get_by_text("This shop sends no email")).to_be_visible()
-    (email,) = [email for email in await take_emails(hardware) if email["To"] == "gil@example.org"]
-    assert "IBAN: DE89 3704 0044 0532 0130 00" in get_text(email)
+    emails = [email for email in await take_emails(hardware) if email["To"] == "gil@example.org"]
+    assert len(emails) == 2, "the payment details and, since the site has no mail server, the confirmation"
+    assert any("IBAN: DE89 3704 0044 0532 0130 00" in get_text(email) for email in emails)
     await page.get_by_text("Pay all bank transfers with one file").click()
     await check_page(page, "payment-open")
     await page.get_by_label("Account holder").fill("Gil Guest")

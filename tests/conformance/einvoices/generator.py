@@ -130,6 +130,7 @@ class _Scenario:
     rng: random.Random
     number: int
     result: GeneratedSet
+    takes_deposits: bool = True
 
     def run(self) -> None:
         order = self._place_order()
@@ -166,6 +167,7 @@ class _Scenario:
     def _place_order(self) -> str:
         rng = self.rng
         seller = self.rng.choice(SELLERS)
+        self.takes_deposits = seller.get("country") != "NO"  # It would be asked whether they are taxed.
         currency = rng.choices(("EUR", "JPY", "CHF", "KWD"), (70, 20, 9, 1))[0]
         self._call(SetInvoiceSettings, **BASE_SETTINGS | seller)
         fee_minor = rng.choice((0, 490, 595, 1_203))
@@ -232,6 +234,8 @@ class _Scenario:
         if not is_untaxed and rng.random() < 0.04:
             listing = {name: value for name, value in listing.items() if name != "tax_bp"}
             listing |= {"tax_category": "E", "exemption_reason": "Exempt under § 4 UStG."}
+        if not self.takes_deposits:
+            listing.pop("deposit_minor", None)
         self._call(AddListing, sku=sku, listing=listing, quantity_milli=10**9)
         return sku, quantity
 

@@ -123,7 +123,9 @@ const RECORD_SCHEMAS = {
     required: { name: text(1, 120) },
     optional: {
       address: multilineText(1, 500),
+      color: integer(0, 0xffffff),
       country: text(2, 2),
+      cover: binary(32),
       email: text(1, 500),
       languages: array(1, 16, text(2, 35)),
       logo: binary(32),
@@ -134,6 +136,7 @@ const RECORD_SCHEMAS = {
       url: validateUrl,
     },
   },
+  page: { required: { name: text(1, 120), text: multilineText(0, 8000) }, optional: {} },
   storefront: {
     required: { name: text(1, 120) },
     optional: {
