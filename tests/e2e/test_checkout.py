@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import pytest
 from playwright.async_api import Browser, expect
+from playwright.async_api import Error as BrowserError
 
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.orders import wait_for_relays
@@ -108,7 +110,8 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
         while not await tomatoes.get_by_role(
             "link", name="Invoice"
         ).count():  # The invoice message is still in transit.
-            await page.reload()
+            with suppress(BrowserError):  # The page also refreshes itself, which aborts a reload.
+                await page.reload()
     await tomatoes.get_by_role("button", name="Mark as received").first.click()
     await tomatoes.get_by_role("button", name="Mark as received").click()
     await expect(tomatoes.get_by_text("You have received all items.")).to_be_visible()
