@@ -65,6 +65,7 @@ async def test_remaining_members_continue_with_their_catalogs_orders_and_minutes
     await page.goto(bert.cli_json("login")["urls"][0])
     if await page.get_by_role("button", name="Log in").count():
         await page.get_by_role("button", name="Log in").click()
+    await page.locator("#status-line:not([open]) > summary").click(timeout=180_000)
     await page.locator('a[href="/admin/continue"]').first.click(timeout=180_000)
     await page.get_by_text("Continue as a successor").click()
     form = page.locator("form", has=page.get_by_label("Invitation"))
