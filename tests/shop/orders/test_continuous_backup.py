@@ -18,6 +18,7 @@ from coopnode.common.errors import NodeError
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory
+from coopnode.node.p2p.cut_off import get_cut_off_since_ms
 from coopnode.node.p2p.peer_client import BACKUPS_PATH
 from coopnode.node.runtime.backups import holder, records
 from coopnode.node.runtime.backups.stores import MemberStore, StoreError
@@ -145,7 +146,8 @@ async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_ar
     await wait_until(lambda: image.context.database.read(key_acceptance.is_accepted, image.context))
     await image.node.continuous_backup.run_round()
     # The new key drops the connections, and the note that the node is cut off outlasts that for a moment.
-    (accident,) = (row for row in (await image.node.execute(DiagnoseNode())).accidents if row.code != "cut_off")
+    await wait_until(lambda: image.context.database.read(get_cut_off_since_ms) is None)
+    (accident,) = (await image.node.execute(DiagnoseNode())).accidents
     assert accident.code == "outdated_copy"
     assert "previous recovery sheet" in str(accident.advice)
     assert "outdated_copy" in [alert.code for alert in await image.node.read(get_alerts, image.context)]
