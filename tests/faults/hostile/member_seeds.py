@@ -54,6 +54,7 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
         ("category", "{}", {"category": ["Tools"], "maps_to": ["food"]}),
         ("legal", "terms/en/0", {"text": "Pay first."}),
         ("storefront", "s{}", named | {"color": 1, "domain": "m.example", "embed_origins": ["https://m.example"]}),
+        ("page", "p{}", {"name": "About us", "text": "We *mill*."}),
         ("section", "s0/{}", named | {"items": [[own_id, "a0", 1, "Fine"]], "is_bundle": True, "position": 1}),
         ("section", "s0/r{}", named | {"relation": "accessory", "related_listing": [own_id, "a0"]}),
         (
