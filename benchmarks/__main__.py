@@ -162,7 +162,7 @@ def build_suites(
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),
-        "closing": benchmark_closing,
+        "closing": lambda: benchmark_closing(cache_dir=directory),
         "invoices": benchmark_invoices,
         "bank": benchmark_bank_import,
         "treasury": lambda: benchmark_treasury(large_count),
@@ -203,7 +203,7 @@ def main() -> None:
     parser.add_argument("--heads", type=int, default=10_000, help="number of heads in the frontier for `reconnect`")
     parser.add_argument("--years", type=int, default=1, help="years of blocks to generate for `governance`")
     parser.add_argument(
-        "--cache-dir", type=Path, help="directory in which `http-search` caches its populated node between runs"
+        "--cache-dir", type=Path, help="directory in which `http-search` and `closing` keep their filled nodes"
     )
     parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `http-search`")
     parser.add_argument("--out", type=Path, default=Path("build/bench"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import tempfile
 import time
 from collections.abc import Iterator
@@ -29,10 +30,14 @@ _ITEMS = [{"sku": sku, "quantity": 2} for sku in _TAX_RATES_BP]
 _RECEIPT_BYTES = 25_000
 
 
-def benchmark_closing(count: int = 10_000) -> Iterator[BenchmarkResult]:
-    """Measure the closing, and the sales that are entered meanwhile."""
+def benchmark_closing(count: int = 10_000, cache_dir: Path | None = None) -> Iterator[BenchmarkResult]:
+    """Measure the closing, and the sales that are entered meanwhile. A shop in *cache_dir* is filled only once."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base:
-        node = NodeProcess(fill_shop(Path(base), count))
+        filled = (cache_dir or Path(base)) / f"closing-{count}"
+        if not filled.exists():
+            filled.parent.mkdir(parents=True, exist_ok=True)
+            shutil.move(fill_shop(Path(base), count), filled)
+        node = NodeProcess(shutil.copytree(filled, Path(base) / "copy"))
         try:
             node.wait_until_started()
             elapsed_s, idle_ms, busy_ms = asyncio.run(close_while_selling(node, count))

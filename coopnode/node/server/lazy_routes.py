@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import re
-import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from typing import Any, Generic, NoReturn, TypeVar
 
 from aiohttp import web
 
+from coopnode.common.gil import sharing_gil
+
 T = TypeVar("T")
-LOADING_SWITCH_INTERVAL_S = 0.0001
-"""How long the event loop waits for the GIL after each system call while code is loaded. Python's default is 5 ms."""
 _loading_lock = threading.Lock()
 """Groups share services, which must be created only once."""
 
@@ -33,12 +32,8 @@ class Lazy(Generic[T]):
         """Return the result, loading it on the calling thread."""
         with _loading_lock:
             if self._value is None:
-                interval_s = sys.getswitchinterval()
-                sys.setswitchinterval(LOADING_SWITCH_INTERVAL_S)
-                try:
+                with sharing_gil():
                     self._value = self._load()
-                finally:
-                    sys.setswitchinterval(interval_s)
             return self._value
 
 

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from coopnode.common.errors import NotFoundError
+from coopnode.node.p2p.messaging.send_receive import decode_stored_message
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
@@ -96,11 +97,12 @@ def list_retained(tx: Transaction, context: NodeContext, order: OrderState) -> d
 def _load_private_part(tx: Transaction, issued: OrderInvoice) -> dict[str, Any]:
     """Return the private part with a document's files. Those of a collective invoice are with its first order."""
     collective = {} if issued.credited_invoice else issued.body.get("collective", {})
-    own, stored = map(tx.messages.get, (issued.message_id, collective.get("document", issued.message_id)))
+    own = tx.messages.get(issued.message_id)
+    stored = tx.messages.get(collective["document"]) if "document" in collective else own
     if own is None or stored is None:
         return {}
-    event = messages.decode_direct_message(own.data)
-    message = messages.decode_direct_message(stored.data)
+    event = decode_stored_message(own.data)
+    message = decode_stored_message(stored.data)
     has_same_parties = (message.author, message.recipients) == (event.author, event.recipients)
     if not has_same_parties or message.body.get("number") != issued.number:
         return {}

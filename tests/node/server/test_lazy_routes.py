@@ -13,8 +13,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
+from coopnode.common.gil import SHORT_SWITCH_INTERVAL_S
 from coopnode.node.server.app import create_app
-from coopnode.node.server.lazy_routes import LOADING_SWITCH_INTERVAL_S, Lazy, LazyRoutes
+from coopnode.node.server.lazy_routes import Lazy, LazyRoutes
 
 pytestmark = pytest.mark.all_parts
 
@@ -82,5 +83,5 @@ async def test_loading_hands_the_gil_back_quickly_and_can_be_retried() -> None:
         await lazy.get()
     assert sys.getswitchinterval() == usual
     assert [await lazy.get(), await lazy.get()] == ["loaded", "loaded"]
-    assert intervals == 2 * [pytest.approx(LOADING_SWITCH_INTERVAL_S, rel=0.02)]
+    assert intervals == 2 * [pytest.approx(SHORT_SWITCH_INTERVAL_S, rel=0.02)]
     assert sys.getswitchinterval() == usual
