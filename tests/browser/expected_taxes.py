@@ -5,11 +5,11 @@ from __future__ import annotations
 from decimal import ROUND_HALF_UP, Decimal
 
 _PERCENTS = {
-    ("Austin", "Austin"): {"US-TX Texas sales tax": "6.25", "US-TX Austin": "2"},
-    ("Vancouver", "Victoria"): {"CA GST": "5", "CA-BC PST": "7"},
-    ("Vancouver", "Toronto"): {"CA-ON HST": "13"},
-    ("Leeds", "London"): {"GB": "20"},
-    ("Leeds", "Edinburgh"): {"GB": "20"},
+    ("Austin", "Austin"): {"Texas Texas sales tax": "6.25", "Texas Austin": "2"},
+    ("Vancouver", "Victoria"): {"Canada GST": "5", "British Columbia PST": "7"},
+    ("Vancouver", "Toronto"): {"Ontario HST": "13"},
+    ("Leeds", "London"): {"United Kingdom": "20"},
+    ("Leeds", "Edinburgh"): {"United Kingdom": "20"},
 }
 """All of them also apply to shipping. The shops are registered nowhere else."""
 
@@ -22,7 +22,7 @@ def compute_sale(
     amount = goods + shipping
     if origin == "Leeds":  # British prices include VAT, which an export does not bear.
         if percents:
-            return amount, {"GB": _round(amount / 6)}
+            return amount, {"United Kingdom": _round(amount / 6)}
         return _round(goods / Decimal("1.2")) + _round(shipping / Decimal("1.2")), {}
     taxes = {name: _round(amount * percent / 100) for name, percent in percents.items()}
     if origin == "Austin":  # Texas Tax Code, section 322.103(b): the combined rate is rounded.

@@ -183,6 +183,7 @@ async def close_month(owner: Person, site: str) -> dict[str, Decimal]:
     await owner.click("Close period")
     await expect(owner.page.get_by_text("Closed until")).to_be_visible()
     await expect(owner.page.locator("#receivables, #advances")).to_have_count(0)
+    await expand_details(owner.page)
     taxes = {}
     for row in await owner.page.locator("#jurisdictions tbody tr").all():
         place, name, *_, tax = await row.locator("th, td").all_inner_texts()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from coopnode.protocol.treasury.refunds import MemberAccounts
 from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
     AccountKey,
@@ -11,6 +12,7 @@ from coopnode.protocol.treasury.sales_reports import (
     add_carried_fees,
     compare_accounts,
 )
+from coopnode.protocol.treasury.statements import MemberStatement
 
 
 def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
@@ -26,3 +28,9 @@ def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry
             (month, *key, member_totals) for key, member_totals in compare_accounts(monthly_accounts).totals.items()
         ]
     return add_carried_fees(compare_accounts(accounts), monthly_rows)
+
+
+def book_fees(accounts: MemberAccounts) -> dict[tuple[bytes, str], MemberStatement]:
+    """Return the members' fees as the co-op's books have them."""
+    totals = reconcile_accounts(accounts).totals
+    return {key: MemberStatement(fee_minor=row.fee_minor) for key, row in totals.items() if row.fee_minor}

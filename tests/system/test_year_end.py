@@ -19,13 +19,15 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.books.closings import CLOSED_AT_KEY, CLOSED_DAY_KEY
-from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.group_buys.rpc_schemas import ReceiveDelivery
+from coopnode.modules.ownership.rpc_schemas import GetAnnualReport
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
+from coopnode.shop.treasury.reports import compute_refunds
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry, ReverseJournalEntry
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
@@ -77,6 +79,7 @@ def test_year_end(year: TradingYear) -> None:
     year.run("cara", ReverseJournalEntry, entry=gift, reason="Returned")
     typo = year.record("contribution", "999", name="Bank", date="2027-12-30")
     year.run("cara", ReverseJournalEntry, entry=typo, reason="Typo", backdate=True)
+    assert "Valley eG 2027-12" in str(year.run("anna", GetBookReport)["warnings"])
     year.issue_bills("cara", "2027-12")
     closed = {name: year.export(name, "2027") for name in (*MEMBERS, COOP)}
     for name in closed:
@@ -88,7 +91,7 @@ def test_year_end(year: TradingYear) -> None:
     year.record("contribution", "7", name="Bank", date="2027-12-30")
     year.record("expense", "3.80", tax_amount="3.80", name="Tax office")
     for name in ("anna", "bert"):
-        year.run("cara", MarkStatementPaid, member=name, period="2027-12")
+        year.run("cara", MarkStatementPaid, member=name, period="2027-12", date="2028-01-14")
     assert {name: year.export(name, "2027") for name in closed} == closed
     check_figures(year)
 
@@ -101,7 +104,14 @@ def check_figures(year: TradingYear) -> None:
     assert (old["result"], new["result"]) == ([("EUR", 31_000, 12_000, 19_000)], [("EUR", 15_000, 0, 15_000)])
     assert (new["balance"], new["advances"]) == ([("EUR", 11_900)], [])
     old, new = (year.get_tables("bert", period) for period in ("2027", "2028"))
-    assert (old["purchases"][0][3:], new["purchases"][0][3:]) == ((22_000, 4_180), (1_000, 190))
+    # The monthly invoice came in January, and with it the right to deduct 19.00.
+    assert (old["purchases"][0][3:], new["purchases"][0][3:]) == ((22_000, 2_280), (1_000, 2_090))
+    assert year.get_tables("anna", "2027")["tax_due"] == [("Germany", 7_600, 0, 7_600, 5_700)]
+    balances = year.ask_hledger(COOP, ALWAYS)
+    assert not any(account.startswith("Liabilities:Tax") for account in balances)
+    assert year.get_tables(COOP, "2028")["tax_due"] == []
+    assert year.export("anna", "2028", "journal").count("Valley eG,assets:money") == 1
+    assert year.export(COOP, "2028", "journal").count("anna,assets:treasury") == 1
     assert "FF-1,,Far Foods" in year.export("bert", "2027", "purchases")
     assert year.ask_hledger("bert", "2028", "payee:Valley")["Assets:Cash and bank"] == 2_000
     names = ("fees", "contributions", "result", "tax", "held", "balance")
@@ -171,6 +181,25 @@ def test_purchase_in_a_period_that_release_0_3_closed_is_carried_over(
     assert (year.export("bert", closed), "FF-1" in year.export("bert", closed, "purchases")) == ("", True)
     balances = year.ask_hledger("bert", ALWAYS)
     assert balances[account] + balances["Assets:Input tax"] == -balances["Liabilities"] == 2_380
+
+
+def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year: TradingYear) -> None:
+    set_policy(year.env.net, "refund_basis", "sales")
+    set_policy(year.env.net, "reserve_bp", 0)
+    sell_for_cash(year.env, items=PANS)
+    year.issue_bills("cara", "2027-12")
+    year.record("expense", "2.38", tax_amount="0.38", name="Printer", allow_excess=True)
+    year.record("contribution", "1", member="anna")
+    year.record("share_payment", "90", member="anna", allow_excess=True)
+    year.record("payout", "7", member="anna", period="2027-11", allow_excess=True)
+    year.divide_rebate("30")
+    set_time(year.env, "2028-01-20T09:00Z")
+    year.run(COOP, CloseBooks, period="2027")
+    assert year.run("cara", MarkStatementPaid, member="anna", period="2027-12")["amount"]["minor"] == 1_000 - 595
+    year.record("expense", "3", name="Late", date="2027-12-30", allow_excess=True)
+    context = year.env.net["bert"].context
+    assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [400]
+    assert year.run("bert", GetAnnualReport)["year"] == 2027
 
 
 def test_treasurers_entry_has_their_local_date(year: TradingYear) -> None:

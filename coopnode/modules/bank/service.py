@@ -175,9 +175,14 @@ def _record_bills(
     return False
 
 
+def get_booked_ms(context: NodeContext, row: BankTransactionRow) -> int:
+    """Return noon UTC of a transaction's day, which is the same date in nearly every time zone, or now if earlier."""
+    return max(0, min(parse_date_ms(row.booked_on) + DAY_MS // 2, context.env.now_ms()))
+
+
 def allocate_bill(mailbox: MessageBox, row: BankTransactionRow, key: BillKey, amount_minor: int) -> None:
     """Record part of a credit on a statement or commission. The opposite sign undoes it. Raises NodeError."""
-    at_ms = max(0, min(parse_date_ms(row.booked_on) + DAY_MS // 2, mailbox.context.env.now_ms()))
+    at_ms = get_booked_ms(mailbox.context, row)
     bills.record_payment(mailbox, key, amount_minor, at_ms, PAYMENT_ID_PREFIX + row.id)
     earlier = (table := mailbox.tx.table(BankTransactionTable)).list_allocations(row.id)
     new = BankAllocationRow(row.id, len(earlier), key.reference.encode(), amount_minor, BILLED)
@@ -257,14 +262,13 @@ def _record(
 ) -> str:
     """Send the order's event and return the outcome."""
     number = len(list_recorded(order, row))
-    noon_ms = parse_date_ms(row.booked_on) + DAY_MS // 2  # the same date in nearly every time zone
     is_refund = row.amount_minor < 0 and not row.is_reversal
     reported = ReportedTransaction(
         PAYMENT_ID_PREFIX + row.id + (f"/{number}" if number else ""),
         -amount_minor if is_refund else amount_minor,
         row.currency,
         PaymentKind.TRANSFER.value,
-        max(0, min(noon_ms, mailbox.context.env.now_ms())),
+        get_booked_ms(mailbox.context, row),
     )
     if is_refund:
         # The debit may be an unmarked reversal, and a discount could not be undone by reopening it.

@@ -10,11 +10,11 @@ from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTabl
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders.amendments.operations import amend_order
-from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
+from coopnode.shop.orders.amendments.operations import send_amendment
+from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.operations import send_order_event
 from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.payments.status import get_amount_due_minor
@@ -61,11 +61,12 @@ def settle_sale(mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, 
     if missing_minor := order.balance_due_minor - discount_minor:
         service.allocate(mailbox, row, thread_id, order, missing_minor)
     if discount_minor:
-        amend_order(
-            mailbox.tx, mailbox.context, AmendOrder(thread_id.hex(), OrderChanges(discount_minor=discount_minor))
-        )
+        # The price fell on the day of the payment, which an automatic credit note would not state.
+        mailbox.paused_threads.add(thread_id)
+        send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor))
         for invoice in list_invoices_to_credit(load_sale(mailbox.tx, mailbox.context, thread_id)):
-            send_order_event(
-                mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, {"invoice": invoice.number}
-            )
+            fields = {"invoice": invoice.number, "booked_ms": service.get_booked_ms(mailbox.context, row)}
+            send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
+        mailbox.paused_threads.remove(thread_id)
+        mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
     mailbox.tx.table(BankTransactionTable).set_outcome(row.id, thread_id, service.SETTLED)

@@ -1,13 +1,15 @@
-"""The entries that follow from a sale's balance: advance payments, and bad debts with their recovery. Pure.
+"""The entries that follow from a sale's balance: advances, deferred revenue, and bad debts with their recovery. Pure.
 
-Both compare what an account should hold for the sale with what it does hold, and book the difference. They thus
+All compare what an account should hold for the sale with what it does hold, and book the difference. They thus
 need no case for a cancellation, a backdated payment or a closed period.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date, tzinfo
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -25,12 +27,26 @@ from coopnode.shop.ledger.periods import get_month
 
 TAXED_ON_PAYMENT = frozenset({*EU_COUNTRIES, "AU", "CA", "CH", "GB", "IM", "LI", "MC", "NZ", "SG", "XI", "ZA"})
 """Where an advance is known to bear tax, as under Directive 2006/112/EC, Article 65. Not so in the US or Norway."""
+_DEFERRAL = "deferral"
 _END_OF_DAY = 2**53
 """Sorts an adjustment after the entries that cause it."""
 
 
+class AdvanceRules(NamedTuple):
+    """A shop's time zone, and the countries whose tax is due on its advances."""
+
+    zone: tzinfo
+    taxed_in: frozenset[str]
+
+    @classmethod
+    def from_setting(cls, zone: tzinfo, home: str, advance_tax: str) -> AdvanceRules:
+        """Return the rules, given the invoice setting, which concerns the tax of the shop's own country."""
+        choices = {"payment": TAXED_ON_PAYMENT | {home}, "delivery": TAXED_ON_PAYMENT - {home}}
+        return cls(zone, choices.get(advance_tax, TAXED_ON_PAYMENT))
+
+
 def iter_advances(
-    order: OrderState, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date, zone: tzinfo
+    order: OrderState, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date, rules: AdvanceRules
 ) -> Iterator[LedgerEntry]:
     """Yield the changes, from month to month, in what is paid but not yet supplied.
 
@@ -38,19 +54,55 @@ def iter_advances(
     """
     held = [entry for entry in booked if entry.account is Account.ADVANCES]
     sales = [entry for entry in booked if entry.is_sale]
-    event_days = [to_date(event.message.sent_at_ms, zone) for event in order.history]
+    event_days = [to_date(event.message.sent_at_ms, rules.zone) for event in order.history]
     days = sorted(max(open_day, day) for day in (*event_days, *(entry.day for entry in sales)))
     for last_day in {get_month(day): day for day in days}.values():
         until = [entry for entry in sales if entry.day <= last_day]
         target = []
         if (paid_minor := -_get_debt_minor(until)) > 0:
             agreed = _list_agreed(order, sum(day <= last_day for day in event_days), base)
-            unsupplied = _sum_by_tax(map(_as_advance, (*agreed, *(-entry for entry in until))))
+            charges = (*agreed, *(-entry for entry in until))
+            unsupplied = _sum_by_tax(_as_advance(entry, rules) for entry in charges)
             target = _take(unsupplied, paid_minor)
         day = max((entry.day for entry in until if get_month(entry.day) == get_month(last_day)), default=last_day)
         for change in _sum_by_tax((*target, *(-entry for entry in held))):
             kind = "advance" if change.gross_minor > 0 else "advance_cleared"
             held.append(_build_adjustment(change, kind, Account.ADVANCES, max(day, open_day)))
+            yield held[-1]
+
+
+def iter_deferrals(
+    invoiced: Iterable[LedgerEntry], delivered: Iterable[LedgerEntry], closed: Iterable[LedgerEntry], open_day: date
+) -> Iterator[LedgerEntry]:
+    """Yield the entries that keep goods out of the result from the month of their invoice to that of their delivery.
+
+    *invoiced* and *delivered* are the same entries of an order, on their tax dates and on the days of delivery.
+    """
+    held = (entry for entry in closed if entry.type == _DEFERRAL)
+    by_month = defaultdict(list)
+    for entry in (*delivered, *(-entry for entry in (*invoiced, *held))):
+        if entry.net_minor:
+            by_month[get_month(max(entry.day, open_day))].append(entry)
+    for entries in by_month.values():
+        if net_minor := sum(entry.net_minor for entry in entries):
+            last = max(entries, key=lambda entry: entry.day)
+            change = replace(last - last, net_minor=net_minor, tax_category="", tax_percent="", named_taxes=())
+            change = replace(change, party_account=Account.SUPPLIER_CREDIT if last.is_purchase else Account.DEFERRED)
+            account = Account.PURCHASES if last.is_purchase else Account.UNDELIVERED
+            yield _build_adjustment(change, _DEFERRAL, account, max(last.day, open_day))
+
+
+def iter_late_payments(
+    order: OrderState, closed_at: int, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date
+) -> Iterator[LedgerEntry]:
+    """Yield the recoveries of a debt that release 0.3 closed as a return, with the event at index *closed_at*."""
+    held = [entry for entry in booked if entry.account is Account.RECOVERED]
+    sales = [entry for entry in booked if entry.is_sale]
+    lost = _sum_by_tax(_list_agreed(order, closed_at, base))
+    for day in sorted({max(open_day, entry.day) for entry in sales}):
+        recovered = _take(lost, -_get_debt_minor(entry for entry in sales if entry.day <= day))
+        for change in _sum_by_tax((*recovered, *(-entry for entry in held))):
+            held.append(_build_adjustment(change, "recovery", Account.RECOVERED, day))
             yield held[-1]
 
 
@@ -85,9 +137,9 @@ def _list_agreed(order: OrderState, event_count: int, base: LedgerEntry) -> list
     return [entry for _, entry in iter_subtotals(order, order.total, base, base.country)]
 
 
-def _as_advance(entry: LedgerEntry) -> LedgerEntry:
+def _as_advance(entry: LedgerEntry, rules: AdvanceRules) -> LedgerEntry:
     """Return a charge with only the tax that is due on paying it early."""
-    if entry.tax_category == "S" and entry.country in TAXED_ON_PAYMENT:
+    if entry.tax_category == "S" and entry.country in rules.taxed_in:
         return entry
     untaxed = replace(entry, tax_category="", tax_percent="", country="", is_foreign=False, named_taxes=())
     return replace(untaxed, net_minor=entry.net_minor + entry.tax_minor, tax_minor=0)

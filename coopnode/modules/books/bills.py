@@ -18,7 +18,7 @@ from coopnode.shop.invoices.tax_ids import get_vat_country
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month_end
-from coopnode.shop.treasury.books import ACCRUAL, add_bill
+from coopnode.shop.treasury.journal_books import ACCRUAL, add_bill
 
 
 def iter_entries(tx: Transaction, context: NodeContext) -> Iterator[LedgerEntry]:

@@ -15,10 +15,12 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.periods import ONE_DAY, DateRange, get_month
 from coopnode.shop.taxes.decision import follows_eu_rules
-from coopnode.shop.treasury.books import ACCRUAL, CoopBooks
+from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.journal_books import ACCRUAL
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 _MAX_NAMED = 10
@@ -49,16 +51,18 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
             "Purchases and fees from before the upgrade are carried into this period. Do not claim their tax again."
         )
     if names := _join(books.undelivered):
-        yield Message("Invoiced, but booked only once you record the delivery: {names}.", names=names)
+        yield Message("Invoiced, but revenue only once you record the delivery: {names}.", names=names)
     if names := _join(books.unbilled_purchases):
         yield Message("Purchases that are not in the books until the seller invoices them: {names}.", names=names)
     accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
     if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
         yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)
+    if names := _join(f"{entry.party} {entry.description}" for entry in accrued if entry.is_purchase):
+        yield Message("Fees and commissions without input tax, because you have no invoice yet: {names}.", names=names)
     names = _join(entry.order for entry in period.select(books.entries) if entry.type == "advance")
-    if names and books.country not in {*TAXED_ON_PAYMENT, "US"}:
+    if names and books.country not in {*TAXED_ON_PAYMENT, "US"} and not load_invoice_settings(tx).advance_tax:
         yield Message(
-            "Advance payments without tax: {names}. If your law taxes them on receipt, invoice them.", names=names
+            "Advance payments without tax: {names}. Choose in the invoice settings when their tax is due.", names=names
         )
     table = SellerTerms(tx, context, context.member_id).tax_table
     has_gaps = cache(table.has_local_gaps)

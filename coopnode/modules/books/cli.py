@@ -77,8 +77,10 @@ def _print_report(report: schemas.BookReport) -> None:
 
 
 def _print_accounts(result: schemas.AccountList) -> None:
-    rows = ((row.title, row.code, row.number, row.name) for row in result.accounts)
-    output.print_table(("account", "code", "your number", "your name"), rows, empty="Nothing is booked yet.")
+    rows = ((row.title, row.code, row.number, row.name, row.skr03, row.skr04) for row in result.accounts)
+    output.print_table(
+        ("account", "code", "your number", "your name", "SKR 03", "SKR 04"), rows, empty="Nothing is booked yet."
+    )
 
 
 def _print_closing(report: schemas.BookReport) -> None:

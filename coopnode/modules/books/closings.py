@@ -14,7 +14,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from coopnode.common.i18n import Message
 from coopnode.modules.books.tables import BookTable, EncodedEntries, decode_entries
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -49,7 +48,6 @@ class PreparedClosing(NamedTuple):
     open_day: date
     entries: EncodedEntries
     event_counts: dict[bytes, int]
-    warnings: list[Message]
 
 
 class ClosedPeriods:

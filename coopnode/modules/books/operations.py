@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.gil import sharing_gil
 from coopnode.common.i18n import Message, to_date
 from coopnode.modules.books import MODULE, checks, closings, documents, reports, tax_dates
 from coopnode.modules.books import rpc_schemas as schemas
@@ -28,7 +29,7 @@ from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger import accounts, datev, exports
 from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.mapping import load_mapping, save_mapping
+from coopnode.shop.ledger.mapping import AccountMapping, load_mapping, save_mapping
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end, parse_date_range
 from coopnode.shop.ledger.postings import post
 from coopnode.shop.orders import customer_accounts, seller_automation, sending
@@ -67,9 +68,14 @@ class _Books(NamedTuple):
     """Those in the periods that release 0.3 closed, on their own days."""
 
 
+@sharing_gil()
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
     """Return the figures of a period."""
     books = _load_books(tx, context, request.period, is_coop=request.coop)
+    return _build_report(tx, context, books, can_close=not request.coop or is_treasurer(tx, context))
+
+
+def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, can_close: bool) -> schemas.BookReport:
     first, last = books.period
     is_in_eu = follows_eu_rules(SellerTerms(tx, context, context.member_id).tax_table.origin)
     return schemas.BookReport(
@@ -78,11 +84,14 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
         closed_until=str(books.closed_until or ""),
         undocumented=books.undocumented,
         warnings=books.warnings,
-        tables=reports.build_tables(books.entries, first, partial(_get_customer, tx, context), is_in_eu=is_in_eu),
-        can_close=not request.coop or is_treasurer(tx, context),
+        tables=reports.build_tables(
+            books.entries, first, partial(_get_customer, tx, context), books.country, is_in_eu=is_in_eu
+        ),
+        can_close=can_close,
     )
 
 
+@sharing_gil()
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
     """Return a period's entries or documents as a file. Raises InvalidInputError."""
     if request.format not in schemas.EXPORT_FORMATS:
@@ -143,20 +152,21 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     if request.coop:
         _close_coop_books(tx, context, request)
         return get_report(tx, context, schemas.GetBookReport(request.period, coop=True))
-    prepared = _prepare_closing(tx, context, request)
+    prepared, report = _prepare_closing(tx, context, request)
     _save_closing(tx, context, prepared)
-    return replace(get_report(tx, context, schemas.GetBookReport(request.period)), warnings=prepared.warnings)
+    return report
 
 
 async def _close_on_node(node: NodeRuntime, request: schemas.CloseBooks) -> schemas.BookReport:
     """Work from a snapshot, so that sales go on. What is backdated meanwhile lands in the open period."""
     if request.coop:
         return await node.transact(request)
-    prepared = await node.read(_prepare_closing, node.context, request)
+    prepared, report = await node.read(_prepare_closing, node.context, request)
     await node.run_action(lambda tx: _save_closing(tx, node.context, prepared))
-    return replace(await node.transact(schemas.GetBookReport(request.period)), warnings=prepared.warnings)
+    return report
 
 
+@sharing_gil()
 def list_accounts(tx: Transaction, context: NodeContext, request: schemas.ListAccounts) -> schemas.AccountList:
     """Return the accounts that have postings or a mapping."""
     entries = CoopBooks(tx, context).entries if request.coop else ShopBooks(tx, context, date.max).entries
@@ -164,9 +174,7 @@ def list_accounts(tx: Transaction, context: NodeContext, request: schemas.ListAc
     used = {code for entry in entries for posting in post(entry) for code in (posting.account.value, posting.code)}
     return schemas.AccountList(
         [
-            schemas.AccountView(
-                code, reports.get_account_name(code), mapping.names.get(code, ""), mapping.numbers.get(code, "")
-            )
+            _build_account_view(code, mapping)
             for code in sorted({*used, *mapping.names, *mapping.numbers}, key=accounts.get_position)
         ]
     )
@@ -192,8 +200,13 @@ def map_account(tx: Transaction, _context: NodeContext, request: schemas.MapAcco
         if text:
             values[code] = text
     save_mapping(tx, mapping, is_coop=request.coop)
+    return _build_account_view(code, mapping)
+
+
+def _build_account_view(code: str, mapping: AccountMapping) -> schemas.AccountView:
+    standard = [datev.find_number(AccountMapping(), chart, code) for chart in ("03", "04")]
     return schemas.AccountView(
-        code, reports.get_account_name(code), mapping.names.get(code, ""), mapping.numbers.get(code, "")
+        code, reports.get_account_name(code), mapping.names.get(code, ""), mapping.numbers.get(code, ""), *standard
     )
 
 
@@ -216,7 +229,9 @@ def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerE
     entries = books.entries
     if request.format == "purchases":
         entries = books.earlier_purchases + [
-            entry for entry in entries if entry.is_purchase and not entry.is_carried_over
+            entry
+            for entry in entries
+            if entry.is_purchase and not entry.is_carried_over and entry.account is not accounts.Account.TAX_OFFICE
         ]
     elif request.format in ("sales", "zip"):
         # With the taxed advances, the list adds up to the tax return.
@@ -230,20 +245,25 @@ def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerE
     return [entry for entry in books.period.select(entries) if request.currency in ("", entry.currency)]
 
 
-def _prepare_closing(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> closings.PreparedClosing:
+@sharing_gil()
+def _prepare_closing(
+    tx: Transaction, context: NodeContext, request: schemas.CloseBooks
+) -> tuple[closings.PreparedClosing, schemas.BookReport]:
     period = _parse_finished_period(context, request)
     last = period.last
     books = ShopBooks(tx, context, last)
     for blocker in checks.iter_shop_blockers(tx, context, books):
         raise InvalidInputError(blocker)
     digest = closings.compute_digest(books.entries, last.toordinal())
-    return closings.PreparedClosing(
+    prepared = closings.PreparedClosing(
         closings.BookClosing(last.toordinal(), books.read_ms, digest),
         books.closed.open_day,
         encode_entries((entry for entry in books.derived if entry.day <= last), books.closed.entries),
         books.event_counts,
-        list(checks.iter_shop_warnings(tx, context, books, period)),
     )
+    warnings = list(checks.iter_shop_warnings(tx, context, books, period))
+    closed = _Books(period, books.entries, max(last, books.closed.last_day or last), books.country, warnings, [], [])
+    return prepared, _build_report(tx, context, closed, can_close=True)
 
 
 def _save_closing(tx: Transaction, context: NodeContext, prepared: closings.PreparedClosing) -> None:

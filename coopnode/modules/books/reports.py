@@ -17,6 +17,7 @@ from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.postings import post, sum_postings
+from coopnode.shop.orders.addresses import get_address_rules
 from coopnode.shop.payments.views import get_kind_label
 
 _DEBIT = 1
@@ -30,6 +31,9 @@ class _Column(NamedTuple):
     side: int
     accounts: tuple[Account, ...]
 
+    def sum(self, balances: Counter[Account]) -> int:
+        return self.side * sum(balances.get(account, 0) for account in self.accounts)
+
 
 _NET = _Column(
     Message("Net"),
@@ -42,6 +46,12 @@ _GROSS = _Column(Message("Total"), _CREDIT, (*_NET.accounts, Account.OUTPUT_TAX,
 _COST = _Column(Message("Net"), _DEBIT, (*EXPENSE_ACCOUNTS, Account.REBATES))
 _INPUT_TAX = _Column(Message("Input tax"), _DEBIT, (Account.INPUT_TAX,))
 _OPEN = _Column(Message("Outstanding"), _DEBIT, (Account.RECEIVABLE,))
+_TAX_DUE = (
+    _TAX,
+    _INPUT_TAX,
+    _Column(Message("Net tax due"), _CREDIT, (Account.OUTPUT_TAX, Account.INPUT_TAX)),
+    _Column(Message("After bad debts"), _CREDIT, (Account.OUTPUT_TAX, Account.INPUT_TAX, Account.BAD_DEBT_TAX)),
+)
 _RESULT = (
     _Column(Message("Income"), _CREDIT, INCOME_ACCOUNTS),
     _Column(Message("Expenses"), _DEBIT, EXPENSE_ACCOUNTS),
@@ -72,10 +82,16 @@ _BY_TAX = "place tax_category tax_percent"
 
 
 def build_tables(
-    entries: Sequence[LedgerEntry], first_day: date, get_customer: Callable[[LedgerEntry], str], *, is_in_eu: bool
+    entries: Sequence[LedgerEntry],
+    first_day: date,
+    get_customer: Callable[[LedgerEntry], str],
+    country: str,
+    *,
+    is_in_eu: bool,
 ) -> dict[str, ReportTable]:
     """Return a period's report, given all entries up to its end. *get_customer* names those that no invoice does."""
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
+    booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
     supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
     sales = [entry for entry in supplies if entry.number]
     taxed = [entry for entry in supplies if entry.number or entry.tax_minor]
@@ -89,19 +105,24 @@ def build_tables(
         if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)
     ]
     advances = (entry for entry in taxed if entry.account is Account.ADVANCES)
+    postponed = (entry for entry in booked if entry.party_account is Account.PENDING_INPUT_TAX)
     has_jurisdictions = not is_in_eu or any(entry.named_taxes for entry in taxed)
     return {
         "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
+        "result": _sum(Message("Result"), booked, "currency", *_RESULT),
+        "tax_due": _sum_tax_due(booked, country),
         "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else ()),
         "tax": _sum(Message("Tax by rate and country"), taxed, _BY_TAX, _NET, _TAX),
         "taxed_advances": _sum(Message("Of that, advance payments less those supplied"), advances, _BY_TAX, _NET, _TAX),
         "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
         "ec_sales": _sum(Message("EC sales list"), ec_sales, "party_vat_id tax_category", _NET),
         "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, _COST, _INPUT_TAX),
+        "pending_input_tax": _sum(
+            Message("Input tax moved to the month of its invoice"), postponed, "party invoice document_day", _INPUT_TAX
+        ),
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
         "payments": _sum_payments(entry for entry in booked if entry.is_sale and entry.paid_minor),
         **_build_open_items(entries, get_customer),
-        "result": _sum(Message("Result"), booked, "currency", *_RESULT),
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
@@ -165,19 +186,38 @@ def _build_trial_balance(entries: Iterable[LedgerEntry], first_day: date) -> Rep
     return ReportTable(Message("Trial balance"), [Message("Ledger account"), *columns], rows)
 
 
+def _sum_tax_due(entries: Iterable[LedgerEntry], home: str) -> ReportTable:
+    """Return what each tax office is owed for the period, before any payment."""
+    groups = defaultdict[tuple[str, str], Counter[Account]](Counter)
+    for entry in entries:
+        for posting in post(entry) if entry.tax_minor else ():
+            if posting.account in _TAX_DUE[-1].accounts:
+                place, name = posting.subaccount
+                office = place[:2] if name == "HST" else place  # Canada has one return for GST and HST.
+                groups[office or home, entry.currency][posting.account] += posting.amount_minor
+    rows = [
+        _build_row([place], [_get_place_name(place)], (column.sum(balances) for column in _TAX_DUE), currency)
+        for (place, currency), balances in sorted(groups.items())
+    ]
+    return ReportTable(Message("Net tax due"), [_LABELS["place"], *(column.title for column in _TAX_DUE)], rows)
+
+
 def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
-    """Return what a sales tax return asks for. A sale counts under each of its taxes."""
+    """Return what a sales tax return asks for. A sale counts under each of its taxes, an export under none."""
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
-        for tax in entry.taxes:
-            # An American would take a bare "CA" for California.
-            place = get_country_name(tax.place) if entry.tax_category == "G" else tax.place
-            amounts = sums[place, tax.name, entry.currency]
+        for tax in entry.taxes if entry.tax_category != "G" else ():
+            amounts = sums[tax.place, tax.name, entry.currency]
             amounts["exempt" if tax.percent == "0" else "taxable"] -= sum_postings([entry], *_NET.accounts)
             amounts["tax"] += tax.tax_minor
     rows = [
-        _build_row(labels, labels, (amounts[key] for key in ("taxable", "exempt", "tax")), currency)
-        for (*labels, currency), amounts in sorted(sums.items())
+        _build_row(
+            [place, name],
+            [_get_place_name(place), name],
+            (amounts[key] for key in ("taxable", "exempt", "tax")),
+            currency,
+        )
+        for (place, name, currency), amounts in sorted(sums.items())
     ]
     columns = [_LABELS["place"], Message("Tax name"), Message("Taxable sales"), Message("Exempt sales"), _TAX.title]
     return ReportTable(Message("Tax by jurisdiction"), columns, rows)
@@ -203,7 +243,7 @@ def _sum(title: Message, entries: Iterable[LedgerEntry], group_by: str, *columns
             balances[posting.account] += posting.amount_minor
     rows = []
     for (*labels, currency), balances in sorted(groups.items()):
-        amounts = (column.side * sum(balances[account] for account in column.accounts) for column in columns)
+        amounts = (column.sum(balances) for column in columns)
         rows.append(_build_row(labels, list(map(_describe, fields, labels)), amounts, currency))
     return ReportTable(title, [*(_LABELS[name] for name in fields), *(column.title for column in columns)], rows)
 
@@ -217,4 +257,11 @@ def _describe(field: str, value: str) -> str:
         return accounts.TAX_CATEGORY_NAMES[value].translate()
     if field == "payment_method":
         return name.translate() if (name := accounts.METHOD_NAMES.get(value)) else get_kind_label(value)
-    return get_country_name(value) if field in ("place", "country") and value.isalpha() else value
+    return _get_place_name(value) if field in ("place", "country") else value
+
+
+def _get_place_name(place: str) -> str:
+    country, _, region = place.partition("-")
+    if not region:
+        return get_country_name(country)
+    return next((row.name for row in get_address_rules(country).regions if row.code == region), place)

@@ -129,6 +129,9 @@ class AccountView(Struct):
     title: str
     name: str
     number: str
+    skr03: str
+    """This and `skr04` are its standard numbers in DATEV, or ""."""
+    skr04: str
 
 
 class AccountList(Struct):

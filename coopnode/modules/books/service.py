@@ -19,13 +19,13 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
-from coopnode.shop.ledger import hooks
+from coopnode.shop.ledger import hooks, taxes
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.saved_entries import iter_saved_entries
 from coopnode.shop.orders import customer_accounts, loading
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
-from coopnode.shop.payments import write_offs
+from coopnode.shop.payments import status, write_offs
 from coopnode.shop.treasury.books import CoopBooks
 
 _ALL_ROWS = 2**31 - 1
@@ -44,16 +44,21 @@ class ShopBooks:
         self._settings = load_invoice_settings(tx)
         self.read_ms = context.env.now_ms()
         self.country = get_issuer(tx, context, self._settings).country
+        self._advance_rules = adjustments.AdvanceRules.from_setting(
+            self._zone, self.country, self._settings.advance_tax
+        )
         self.closed = ClosedPeriods(tx, context)
         self.undocumented: list[str] = []
         """Numbers of the sales that needed a document by the last day and have none."""
         self.undelivered: list[str] = []
-        """Numbers of the sales that were invoiced by the last day, and are booked later because they await delivery."""
+        """Numbers of the sales that were invoiced by the last day, and are no revenue until their delivery."""
         self.unbilled_purchases: list[str] = []
         """Seller and number of the purchases that lack a document."""
         self.event_counts: dict[bytes, int] = {}
         """Of the orders that have nothing to book after the last day."""
-        self.derived = [*self._iter_order_entries(), *self._book(self._iter_other_entries())]
+        of_orders = list(self._iter_order_entries())
+        others = taxes.name_taxes(self._iter_other_entries(), (*self.closed.entries, *of_orders))
+        self.derived = of_orders + self._book(others)
         """The entries that are not stored, also those after the last day."""
         entries = (entry for entry in (*self.closed.entries, *self.derived) if entry.day <= last_day)
         self.entries = sorted(entries, key=lambda entry: (entry.day, entry.sent_ms, entry.id))
@@ -62,10 +67,11 @@ class ShopBooks:
         """Return what these entries add to the closed ones."""
         settings = self._settings
         registered_in = None if settings.exemption_reason else self.country
-        return self.closed.list_changes(
+        entries = [
             replace(entry, deducts_tax=entry.is_purchase and (entry.country or self.country) == registered_in)
             for entry in entries
-        )
+        ]
+        return self.closed.list_changes((*entries, *taxes.iter_postponed_input_tax(entries)))
 
     def _iter_other_entries(self) -> Iterator[LedgerEntry]:
         yield from self._iter_prepaid_entries()
@@ -98,6 +104,7 @@ class ShopBooks:
             for row in tx.table(OrderTable).search(OrderFilter(side), _ALL_ROWS, sort="date"):
                 if closed_counts.get(row.thread_id) == _count_events(row) and row.thread_id not in self._write_offs:
                     continue
+                self._context.database.pause_for_other_threads()
                 if order := loading.reduce_thread(load_thread(tx, row.thread_id)):
                     yield from self._book_order(row, order, closed_by_order[row.thread_id.hex()])
 
@@ -108,14 +115,17 @@ class ShopBooks:
             seller = self._catalog.get_member_name(row.member_id)
             base = replace(base, is_purchase=True, account=Account.PURCHASES, party=seller)
         dates = tax_dates.date_documents(order, self.read_ms)
-        entries = self._book(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
+        delivered = list(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
+        early = tax_dates.is_taxed_on_invoice(order) and tax_dates.date_documents(order, self.read_ms, by_invoice=True)
+        if early and early != dates:
+            invoiced = list(order_entries.iter_entries(self._tx, order, base, early, self._zone))
+        else:
+            invoiced = delivered
+        entries = self._book(invoiced)
         if not base.is_purchase:
-            open_day = self.closed.open_day
-            booked = [entry for entry in (*closed, *entries) if entry.currency == order.currency]
-            at_home = replace(base, country=self.country)
-            entries += adjustments.iter_advances(order, booked, at_home, open_day, self._zone)
-            if write_off := self._write_offs.get(row.thread_id):
-                entries += adjustments.iter_write_offs(booked, self.closed.get_booking_day(*write_off))
+            entries += self._iter_adjustments(row, order, base, closed + entries)
+        if closed or invoiced is not delivered:
+            entries += adjustments.iter_deferrals(invoiced, delivered, closed, self.closed.open_day)
         is_complete = all(entry.day <= self._last_day for entry in entries)
         if self._last_day >= self.closed.open_day:
             self._note_gaps(order, base, {} if is_complete else dates)
@@ -126,6 +136,18 @@ class ShopBooks:
         ):
             self.event_counts[row.thread_id] = _count_events(row)
         return entries
+
+    def _iter_adjustments(
+        self, row: OrderRow, order: OrderState, base: LedgerEntry, entries: list[LedgerEntry]
+    ) -> Iterator[LedgerEntry]:
+        open_day = self.closed.open_day
+        booked = [entry for entry in entries if entry.currency == order.currency]
+        at_home = replace(base, country=self.country)
+        yield from adjustments.iter_advances(order, booked, at_home, open_day, self._advance_rules)
+        if write_off := self._write_offs.get(row.thread_id):
+            yield from adjustments.iter_write_offs(booked, self.closed.get_booking_day(*write_off))
+        elif closed_at := status.find_closed_debt(order):
+            yield from adjustments.iter_late_payments(order, closed_at, booked, at_home, open_day)
 
     def _note_gaps(
         self, order: OrderState, base: LedgerEntry, dates: dict[bytes, list[tax_dates.DatedQuantity]]

@@ -29,7 +29,7 @@ def encode_entries(entries: Iterable[LedgerEntry], stored: Iterable[LedgerEntry]
         counts[entry.id] += 1
         row = key, str(entry.day), entry.party, json.encode(replace(entry, party=""))
         (sales if entry.is_sale else others).append(row)
-    return sales, others
+    return sorted(sales), sorted(others)  # In key order, they touch each page of the index once.
 
 
 def decode_entries(rows: Iterable[tuple[str, bytes]]) -> list[LedgerEntry]:

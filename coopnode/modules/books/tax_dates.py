@@ -39,11 +39,17 @@ class DatedQuantity(NamedTuple):
     """False for goods that are invoiced and await delivery. They count as of now, so no past month has them."""
 
 
-def date_documents(order: OrderState, now_ms: int) -> dict[bytes, list[DatedQuantity]]:
+def is_taxed_on_invoice(order: OrderState) -> bool:
+    """Return whether an invoice before the delivery sets the tax date."""
+    return any(row.body.get("seller", {}).get("country") not in _TAXED_ON_DELIVERY for row in order.invoices)
+
+
+def date_documents(order: OrderState, now_ms: int, *, by_invoice: bool = False) -> dict[bytes, list[DatedQuantity]]:
     """Return the dated quantities of each invoice and credit note, by its message ID. None has an empty list.
 
     Invoices and returns use up deliveries, oldest first. A credit note makes its quantities available again from
     its own date, so that an invoice which replaces another is booked together with the credit note.
+    With *by_invoice*, nothing is dated after its invoice.
     """
     supplies = list(_iter_supplies(order))
     credit_times = {note.message_id: _get_credit_ms(order, note) for note in order.credit_notes}
@@ -68,7 +74,9 @@ def date_documents(order: OrderState, now_ms: int) -> dict[bytes, list[DatedQuan
             wanted = (DatedQuantity(now_ms, *row, is_final=False) for row in issued.lines)
             parts = [part for row in wanted for part in _use_up(available[row.line], row)]
             # An invoice for shipping alone goes with the document before it.
-            parts = _apply_invoice_date(issued, parts or [DatedQuantity(latest_ms or issued.issued_ms, 0, 0)])
+            parts = parts or [DatedQuantity(latest_ms or issued.issued_ms, 0, 0)]
+            if by_invoice:
+                parts = [part._replace(at_ms=min(part.at_ms, issued.issued_ms)) for part in parts]
         by_number[issued.number] = parts
         latest_ms = max(parts).at_ms
     return {message_id: by_number[issued.number] for message_id, issued in documents.items()}
@@ -113,18 +121,13 @@ def _use_up(available: deque[DatedQuantity], wanted: DatedQuantity) -> list[Date
     return parts
 
 
-def _apply_invoice_date(invoice: OrderInvoice, parts: list[DatedQuantity]) -> list[DatedQuantity]:
-    if invoice.body.get("seller", {}).get("country") in _TAXED_ON_DELIVERY:
-        return parts
-    return [part._replace(at_ms=min(part.at_ms, invoice.issued_ms), is_final=True) for part in parts]
-
-
 def _get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
     """Return when the goods came back or the price fell. A note that voids an invoice has no such cause."""
     events = status.iter_events(order, OrderEventKind.CREDIT_NOTE, *_CORRECTIONS)
     earlier = takewhile(lambda event: event.message.message_id != note.message_id, events)
     causes_ms = [event.message.sent_at_ms for event in earlier if event.kind in _CORRECTIONS]
-    return min(note.issued_ms, causes_ms[-1]) if causes_ms and "lines" not in note.body else note.issued_ms
+    stated_ms: int = min(note.issued_ms, note.body.get("booked_ms", note.issued_ms))
+    return min(stated_ms, causes_ms[-1]) if causes_ms and "lines" not in note.body else stated_ms
 
 
 def _iter_supplies(order: OrderState) -> Iterator[DatedQuantity]:

@@ -14,7 +14,8 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, TAX_ACCOUNTS, Account
 from coopnode.shop.ledger.periods import DateRange
 from coopnode.shop.ledger.postings import sum_postings
-from coopnode.shop.treasury.books import REBATE_SHARE, CoopBooks
+from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.journal_books import REBATE_SHARE
 from coopnode.shop.treasury.operations import parse_period
 from coopnode.shop.treasury.totals import AccountingPeriod
 
@@ -24,6 +25,8 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
     coop = context.require_coop()
     now_ms = context.env.now_ms()
     year = parse_period(request.year, now_ms).first // 100
+    if not request.year and to_month(coop.genesis.time_ms) // 100 < year:
+        year -= 1
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
     state = coop.state
     blocks = get_minutes_cache(context).get_chain(tx, context).blocks

@@ -38,6 +38,7 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.journal_books import get_payee
 from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer
 
 _MIN_ID_CHARS = 4
@@ -133,7 +134,7 @@ def _build_rebate_view(entry: JournalEntry, catalog: CatalogReader) -> RebateVie
     return RebateView(
         id=entry.entry_id.hex(),
         at_ms=entry.at_ms,
-        supplier=reports.get_payee(entry, catalog),
+        supplier=get_payee(entry, catalog.get_member_name),
         description=entry.record.get("description", ""),
         amount=price(entry.amount_minor),
         purchases=price(sum(purchases.values())),

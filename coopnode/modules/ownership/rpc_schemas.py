@@ -145,7 +145,7 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):
-    """Show the annual report for the members' meeting. YEAR defaults to the current one."""
+    """Show the annual report for the members' meeting. YEAR defaults to the last finished one, if any."""
 
     permission = Permission.TREASURY_READ
 

@@ -351,15 +351,3 @@ def sum_spending(entries: Iterable[JournalEntry], currency: str, last: int = MAX
         if entry.kind is JournalEntryKind.EXPENSE and entry.currency == currency and entry.payment_month <= last:
             spent[entry.poll_id or b""] += entry.amount_minor
     return spent
-
-
-def sum_other_result(journal: TreasuryJournal, currency: str, year: int) -> int:
-    """Return what a year's surplus has besides the fees: income less expenses and the tax on the fees (section 4)."""
-    result_minor = 0
-    for entry in journal.valid_entries:
-        is_own = entry.kind in TAXABLE_KINDS and entry.division is None
-        if is_own and (entry.currency, entry.payment_month // 100) == (currency, year):
-            net_minor = entry.amount_minor - entry.tax_minor
-            result_minor += net_minor if entry.kind in INCOME_KINDS else -net_minor
-    invoices = (row for row in journal.invoices.values() if (row["currency"], row["month"] // 100) == (currency, year))
-    return result_minor - sum(int(invoice["tax_minor"]) for invoice in invoices)

@@ -7,16 +7,15 @@ the divided rebates. See protocol/spec/treasury.md.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from msgspec import Struct
 
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.treasury import sales_reports
-from coopnode.protocol.treasury.journal import FEE_KINDS, MAX_MONTH, PASS_THROUGH_KINDS, JournalEntry, JournalEntryKind
-from coopnode.protocol.treasury.models import to_month
+from coopnode.protocol.treasury.journal import FEE_KINDS, PASS_THROUGH_KINDS, JournalEntryKind
 
 CENTRAL_BILLING_PARAMETER = "central_billing"
 """The policy parameter that makes members pay each other through the co-op's monthly billing statements."""
@@ -122,17 +121,15 @@ def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
 
 def build_statements(
     accounts: Mapping[bytes, Mapping[sales_reports.AccountKey, sales_reports.AccountEntry]],
-    reconciliation: sales_reports.AccountReconciliation,
-    journal: Iterable[JournalEntry],
+    booked: Mapping[tuple[bytes, str], MemberStatement],
     first: int = 0,
-    last: int = MAX_MONTH,
 ) -> StatementRun:
-    """Build all members' billing statements for the months *first* to *last*.
+    """Build all members' billing statements for a period that starts with the month *first*.
 
-    *reconciliation* covers these months. *accounts* also covers the months since the earliest discrepancy, if that is
-    before *first*. *journal* holds all valid entries.
+    *booked* has the fees, rebates and payments from the co-op's books, to which this adds the members' trade with
+    each other. *accounts* covers the period, and the months since the earliest discrepancy before it.
     """
-    statements: defaultdict[tuple[bytes, str], MemberStatement] = defaultdict(MemberStatement)
+    statements = defaultdict(MemberStatement, {key: replace(statement) for key, statement in booked.items()})
     coop_fees: defaultdict[str, int] = defaultdict(int)
     lines, discrepancies = _match_reports(accounts, first)
     for line in lines:
@@ -142,25 +139,8 @@ def build_statements(
         seller_statement.sales_credits_minor += line.billed.credited_minor
         buyer_statement.bought_minor += line.billed.charged_minor
         buyer_statement.purchase_credits_minor += line.billed.credited_minor
-    for key, totals in reconciliation.totals.items():
-        if totals.fee_minor:
-            statements[key].fee_minor = totals.fee_minor
-    for (_, currency), fee_minor in reconciliation.fees.items():
-        coop_fees[currency] += fee_minor
-    for journal_entry in journal:
-        if journal_entry.division is not None and first <= to_month(journal_entry.division.at_ms) <= last:
-            for member_id, part_minor in journal_entry.divide_rebate().items():
-                statements[member_id, journal_entry.currency].rebate_minor += part_minor
-        if (
-            journal_entry.kind in SETTLEMENT_KINDS
-            and journal_entry.member_id is not None
-            and first <= journal_entry.accounting_month <= last
-        ):
-            statement = statements[journal_entry.member_id, journal_entry.currency]
-            if journal_entry.kind in FEE_KINDS:
-                statement.fee_paid_minor += journal_entry.signed_minor
-            else:
-                statement.net_paid_minor += journal_entry.signed_minor
+    for (_, currency), statement in booked.items():
+        coop_fees[currency] += statement.fee_minor
     return StatementRun(dict(sorted(statements.items())), tuple(lines), tuple(discrepancies), dict(coop_fees))
 
 

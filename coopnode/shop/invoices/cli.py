@@ -101,6 +101,11 @@ def invoice_settings() -> None:
     help="Charge no tax on exports outside the European Union.",
 )
 @click.option("--default-tax-rate", metavar="PERCENT", help="For products without a tax rate of their own.")
+@click.option(
+    "--advance-tax",
+    type=click.Choice(["payment", "delivery", ""]),
+    help="When the tax on an advance payment is due; '' for your country's rule.",
+)
 @click.option("--iban", help="IBAN for payments.")
 @add_account_options(default=None)
 @click.option("--account-holder", help="Account holder, if different from the business name.")
@@ -133,6 +138,7 @@ def _print_settings(settings: rpc_schemas.InvoiceSettingsView) -> None:
         "payment terms": f"within {output.pluralize(settings.payment_days, 'day')}"
         if settings.payment_days
         else "due immediately",
+        "advances taxed on": settings.advance_tax,
         "kept for": output.pluralize(settings.retention_years, "year"),
         "issued": "automatically on shipment" if settings.automatic else "manually",
     }

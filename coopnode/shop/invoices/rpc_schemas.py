@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from msgspec import Struct, field
 
@@ -81,6 +81,8 @@ class InvoiceSettings(InvoiceIssuer, frozen=True):
 
     default_tax_rate: str = ""
     """In percent, for products without a rate of their own. Empty for none."""
+    advance_tax: str = ""
+    """When the tax on an advance payment is due: on "payment" or "delivery". Empty for the country's rule."""
 
 
 class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
@@ -136,6 +138,7 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
 
     default_tax_rate: Annotated[str | None, Input("Default tax rate (%)", max_length=10)] = None
     region: Annotated[str | None, Input("State or province", max_length=60)] = None
+    advance_tax: Literal["", "payment", "delivery"] | None = None
 
     def list_permissions(self) -> list[Permission]:
         """Bank details need a further permission."""

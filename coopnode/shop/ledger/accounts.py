@@ -23,19 +23,25 @@ class Account(StrEnum):
     SHARE = "assets:share"
     SUPPLIER_CREDIT = "assets:prepaid"
     INPUT_TAX = "assets:input-tax"
+    PENDING_INPUT_TAX = "assets:pending-input-tax"
     BAD_DEBT_TAX = "assets:bad-debt-tax"
     """Apart from the tax on sales, because each country has its own conditions for claiming it back."""
     PAYABLE = "liabilities:payable"
     ADVANCES = "liabilities:advances"
+    DEFERRED = "liabilities:deferred"
     PREPAID = "liabilities:prepaid"
     MEMBERS = "liabilities:members"
     OUTPUT_TAX = "liabilities:tax"
+    TAX_OFFICE = "liabilities:tax:office"
+    """The tax of the periods for which a payment was made, less those payments."""
     CAPITAL = "equity:shares"
     OPENING = "equity:opening"
     RETAINED = "equity:retained"
     """The result of earlier years, in a trial balance."""
     SALES = "revenue"
     ROUNDING = "revenue:rounding"
+    UNDELIVERED = "revenue:undelivered"
+    """Offsets the sales that an invoice has made taxable before their delivery."""
     FEE_INCOME = "income:fees"
     COMMISSION_INCOME = "income:commissions"
     CONTRIBUTION_INCOME = "income:contributions"
@@ -53,7 +59,7 @@ class Account(StrEnum):
 
 INCOME_ACCOUNTS = tuple(account for account in Account if account.startswith(("revenue", "income")))
 EXPENSE_ACCOUNTS = tuple(account for account in Account if account.startswith("expenses"))
-TAX_ACCOUNTS = (Account.OUTPUT_TAX, Account.INPUT_TAX, Account.BAD_DEBT_TAX)
+TAX_ACCOUNTS = (Account.OUTPUT_TAX, Account.INPUT_TAX, Account.BAD_DEBT_TAX, Account.TAX_OFFICE)
 DEPOSITS = "deposits"
 """The subaccount for container deposits, which are taxed like the sale."""
 TAX_CATEGORY_NAMES = {
@@ -87,17 +93,21 @@ _NAMES: dict[str, Message] = {
     Account.SHARE: Message("Co-op share"),
     Account.SUPPLIER_CREDIT: Message("Prepaid credit"),
     Account.INPUT_TAX: Message("Input tax"),
+    Account.PENDING_INPUT_TAX: Message("Input tax deductible later"),
     Account.BAD_DEBT_TAX: Message("Tax on bad debts"),
     Account.PAYABLE: Message("Trade payables"),
     Account.ADVANCES: Message("Advance payments"),
+    Account.DEFERRED: Message("Deferred revenue"),
     Account.PREPAID: Message("Prepaid credit"),
     Account.MEMBERS: Message("Members"),
     Account.OUTPUT_TAX: Message("Tax payable"),
+    Account.TAX_OFFICE: Message("Tax office"),
     Account.CAPITAL: Message("Shares"),
     Account.OPENING: Message("Opening balances"),
     Account.RETAINED: Message("Retained earnings"),
     Account.SALES: Message("Sales"),
     Account.ROUNDING: Message("Rounding"),
+    Account.UNDELIVERED: Message("Invoiced before delivery"),
     Account.FEE_INCOME: Message("Fees"),
     Account.COMMISSION_INCOME: Message("Accrued commissions"),
     Account.CONTRIBUTION_INCOME: Message("Contributions"),

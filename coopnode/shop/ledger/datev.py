@@ -14,6 +14,7 @@ from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger.accounts import DEPOSITS, TAX_ACCOUNTS, Account, iter_ancestors
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.exports import LedgerExport, require_numbers
+from coopnode.shop.ledger.mapping import AccountMapping
 from coopnode.shop.ledger.postings import post
 
 _REVENUE = {
@@ -54,6 +55,8 @@ _ACCOUNTS: dict[str, tuple[int, int]] = {
     Account.SHARE: (570, 980),
     Account.SUPPLIER_CREDIT: (1510, 1180),
     Account.INPUT_TAX: (1570, 1400),
+    Account.PENDING_INPUT_TAX: (1548, 1434),
+    Account.TAX_OFFICE: (1780, 3820),
     Account.PREPAID: (1700, 3500),
     Account.MEMBERS: (1590, 1370),
     Account.OPENING: (9000, 9000),
@@ -112,9 +115,11 @@ def write_datev(export: LedgerExport, client: DatevClient, now: datetime) -> byt
 
 
 def _iter_rows(export: LedgerExport, chart: str, currency: str) -> Iterator[list[str]]:
-    pairs = [(entry, *pair) for entry in export.entries for pair in _iter_pairs(entry)]
+    # DATEV fills in the tax return from the tax accounts, so they must not be cleared.
+    entries = (entry for entry in export.entries if entry.account is not Account.TAX_OFFICE)
+    pairs = [(entry, *pair) for entry in entries for pair in _iter_pairs(entry)]
     codes = (code for _, debit, credit, _ in pairs for code in (debit, credit))
-    numbers = require_numbers(codes, lambda code: _find_number(export, chart, code))
+    numbers = require_numbers(codes, lambda code: find_number(export.mapping, chart, code))
     # A monthly invoice's tax is rounded once for all of its orders, so they share a row in each month.
     sums = Counter[tuple[str, ...]]()
     latest = {}
@@ -159,10 +164,10 @@ def _get_eu_fields(entry: LedgerEntry) -> tuple[str, str]:
     return '""', ""
 
 
-def _find_number(export: LedgerExport, chart: str, code: str) -> str:
+def find_number(mapping: AccountMapping, chart: str, code: str) -> str:
     """Return the most specific mapped or standard number, or "" unless there is a valid one."""
     for ancestor in iter_ancestors(code):
-        if number := export.mapping.numbers.get(ancestor):
+        if number := mapping.numbers.get(ancestor):
             return number if re.fullmatch("[0-9]{1,5}", number) else ""
         if standard := _ACCOUNTS.get(ancestor) or _UNTAXED_ACCOUNTS.get(code):
             return str(standard[chart == "04"])

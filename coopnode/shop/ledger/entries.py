@@ -75,6 +75,8 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
     """The tax date, if a closing has moved the entry away from it."""
     is_carried_over: bool = False
     """Whether it is from a period that was closed before the ledger had such entries."""
+    statement_month: int = 0
+    """The month of the member's statement that has it, whenever it is booked; 0 for none."""
 
     @property
     def is_opening(self) -> bool:

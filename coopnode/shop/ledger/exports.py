@@ -17,7 +17,7 @@ from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import AccountMapping, look_up
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end
-from coopnode.shop.ledger.postings import post
+from coopnode.shop.ledger.postings import OFFSET_METHOD, post
 
 _MAX_QUICKBOOKS_ROWS = 1_000
 _MAX_XERO_ROWS = 300
@@ -101,7 +101,7 @@ def write_cash_book(export: LedgerExport) -> str:
     """Return one CSV row for each payment. Money that came in is positive."""
     rows: list[Sequence[object]] = [("date", "kind", "payee", "amount", "currency", "description", "id")]
     for entry in export.entries:
-        if entry.paid_minor:
+        if entry.paid_minor and entry.payment_method != OFFSET_METHOD:
             amount = format_amount(post(entry)[0].amount_minor, entry.currency), entry.currency
             party = escape_csv_formula(entry.party)
             rows.append((entry.day, entry.type, party, *amount, escape_csv_formula(entry.description), entry.id))

@@ -6,11 +6,13 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from coopnode.shop.ledger.accounts import DEPOSITS, Account
-from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
 from coopnode.shop.payments.status import PREPAID_CREDIT
 
 TREASURY_METHOD = "treasury"
 """The payment method of the co-op's entries."""
+OFFSET_METHOD = "offset"
+"""That of a fee which is netted with the rest of a statement, so that it has no bank line of its own."""
 _RETAIL_SALES_TAX_PLACES = ("US", "CA-BC", "CA-MB", "CA-SK")
 """Where a business does not get back the tax that it pays, unlike a VAT."""
 _CARRIED_OVER = (Account.RECEIVABLE, Account.PAYABLE, Account.COOP, Account.SHARE, Account.SUPPLIER_CREDIT)
@@ -45,6 +47,11 @@ def sum_postings(entries: Iterable[LedgerEntry], *accounts: Account) -> int:
     return sum(posting.amount_minor for entry in entries for posting in post(entry) if posting.account in accounts)
 
 
+def is_deductible(purchase: LedgerEntry, tax: BookedTax) -> bool:
+    """Return whether the buyer gets back one of a purchase's taxes."""
+    return purchase.deducts_tax and not tax.place.startswith(_RETAIL_SALES_TAX_PLACES)
+
+
 def _iter_postings(entry: LedgerEntry) -> Iterator[Posting]:
     """Yield the postings with the signs of a sale."""
     yield _post_money(entry)
@@ -64,6 +71,8 @@ def _iter_postings(entry: LedgerEntry) -> Iterator[Posting]:
 def _post_money(entry: LedgerEntry) -> Posting:
     if entry.payment_method == TREASURY_METHOD:
         return Posting(Account.TREASURY, entry.paid_minor)
+    if entry.payment_method == OFFSET_METHOD and entry.account is Account.FEE_INCOME:
+        return Posting(Account.MEMBERS, entry.paid_minor)
     if entry.payment_method == PREPAID_CREDIT:
         return Posting(Account.SUPPLIER_CREDIT if entry.is_purchase else Account.PREPAID, entry.paid_minor)
     return Posting(Account.MONEY, entry.paid_minor, (entry.payment_method,))
@@ -83,7 +92,7 @@ def _post_taxes(entry: LedgerEntry) -> list[Posting]:
     taxes = entry.taxes
     if entry.is_purchase:
         account = Account.INPUT_TAX
-        taxes = tuple(tax for tax in taxes if entry.deducts_tax and not tax.place.startswith(_RETAIL_SALES_TAX_PLACES))
+        taxes = tuple(tax for tax in taxes if is_deductible(entry, tax))
     elif entry.account in (Account.BAD_DEBTS, Account.RECOVERED):
         account = Account.BAD_DEBT_TAX
     else:

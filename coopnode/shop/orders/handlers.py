@@ -179,7 +179,7 @@ def _get_next_seller_action(order: OrderState) -> str:
     if order.reported_paid_minor > order.paid_minor:
         return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
-    if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
+    if order.foreign_balances or (payment_status.get_balance_minor(order) < 0 and not is_negotiating):
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value

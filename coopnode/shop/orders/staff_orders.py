@@ -59,6 +59,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
+from coopnode.shop.payments.status import have_goods_left
 from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption, format_place
@@ -206,7 +207,7 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(tx, thread_id)
-    if _have_goods_left(order) and not request.not_collected:
+    if have_goods_left(order) and not request.not_collected:
         return write_off_order(tx, context, WriteOffOrder(request.order))
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
@@ -228,7 +229,7 @@ def write_off_order(tx: Transaction, context: NodeContext, request: WriteOffOrde
     order = operations.load_order(tx, thread_id)
     if order.is_centrally_billed:
         raise InvalidInputError("This order is settled through the co-op's monthly statement. Ask the treasurer.")
-    if order.balance_due_minor <= 0 or not _have_goods_left(order):
+    if order.balance_due_minor <= 0 or not have_goods_left(order):
         raise InvalidInputError("Nothing is owed for delivered goods on this order.")
     now_ms = mailbox.context.env.now_ms()
     day = parse_past_day(request.date, to_date(now_ms, mailbox.context.config.zone), "date")
@@ -238,10 +239,6 @@ def write_off_order(tx: Transaction, context: NodeContext, request: WriteOffOrde
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CANCEL, {})
     mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
-
-
-def _have_goods_left(order: OrderState) -> bool:
-    return any(row.status is not events.ShipmentStatus.READY or row.received for row in order.shipments)
 
 
 def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:

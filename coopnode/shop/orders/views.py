@@ -53,7 +53,7 @@ from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
-from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
+from coopnode.shop.payments.status import get_balance_minor, is_awaiting_payment, mark_overdue
 from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
@@ -147,7 +147,7 @@ def build_order_view(
         reported_paid=build_optional_price(order.reported_paid_minor, currency),
         paid=build_optional_price(order.paid_minor, currency),
         refunded=build_optional_price(order.refunded_minor, currency),
-        balance_due=build_optional_price(order.balance_due_minor, currency),
+        balance_due=build_optional_price(get_balance_minor(order), currency),
         payment=payment,
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,

@@ -19,6 +19,7 @@ from coopnode.shop.payments import methods, recording
 from coopnode.shop.payments import rpc_schemas as schemas
 from coopnode.shop.payments.destinations import send_withheld_details
 from coopnode.shop.payments.providers import PROVIDERS, find_order_provider, is_test_method
+from coopnode.shop.payments.status import get_balance_minor
 
 MAX_LISTED_PROBLEMS = 20
 
@@ -87,9 +88,9 @@ def refund_card_payment(tx: Transaction, context: NodeContext, request: schemas.
         raise InvalidInputError("This order has no card payment left to refund.")
     amount_minor = request.amount_minor
     if amount_minor is None:
-        if order.balance_due_minor >= 0:
+        if get_balance_minor(order) >= 0:
             raise InvalidInputError("No refund is due. To refund an amount anyway, enter it explicitly.")
-        amount_minor = min(-order.balance_due_minor, refundable_minor)
+        amount_minor = min(-get_balance_minor(order), refundable_minor)
     if not 0 < amount_minor <= refundable_minor:
         raise InvalidInputError(
             "Enter an amount above zero and up to {limit}.", limit=format_money(refundable_minor, order.currency)

@@ -25,6 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import loading, sending
 from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.payments.status import get_balance_minor
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,9 +78,9 @@ def record_payment(
         return PaymentOutcome.OTHER_CURRENCY
     if order.status in (OrderStatus.CANCELED, OrderStatus.REJECTED):
         return PaymentOutcome.ORDER_CLOSED
-    if order.balance_due_minor < 0:
+    if get_balance_minor(order) < 0:
         return PaymentOutcome.OVERPAID
-    return PaymentOutcome.PARTIAL if order.balance_due_minor else PaymentOutcome.PAID
+    return PaymentOutcome.PARTIAL if get_balance_minor(order) else PaymentOutcome.PAID
 
 
 def record_refund(

@@ -15,10 +15,10 @@ from coopnode.common.inputs import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShippingKind
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
+from coopnode.shop.orders.automatic_texts import NOT_PAID, TEST_PAYMENT
 from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
 from coopnode.shop.shipping.order_days import get_delivery_day
 
@@ -76,9 +76,33 @@ def is_paid_in_person(order: OrderState) -> bool:
     return order.payment_method is not None and get_method_kind(order.payment_method) in (DOOR, "pickup")
 
 
+def find_closed_debt(order: OrderState) -> int | None:
+    """Return the index of the event with which release 0.3 closed a debt, as if the goods had been returned."""
+    for event in iter_events(order, OrderEventKind.RECEIVE_RETURN):
+        if event.body.get("text") == NOT_PAID and have_goods_left(order):
+            return order.history.index(event)
+    return None
+
+
+def have_goods_left(order: OrderState) -> bool:
+    """Return whether anything was sent or handed over."""
+    return any(row.status is not ShipmentStatus.READY or row.received for row in order.shipments)
+
+
+def get_balance_minor(order: OrderState) -> int:
+    """Return what the buyer owes or, if negative, gets back. They do not get back a late payment of a closed debt."""
+    balance_minor = order.balance_due_minor
+    if balance_minor < 0 and (closed_at := find_closed_debt(order)):
+        from coopnode.protocol.orders.reducer import reduce_order  # imported on first use to keep startup fast
+
+        before = reduce_order([event.message for event in order.history[:closed_at]])
+        return min(0, balance_minor + before.total.total_minor - order.total.total_minor)
+    return balance_minor
+
+
 def get_payment_status(order: OrderState) -> PaymentStatusName:
     """Return how far an order is paid. Never "overdue", which depends on the time; see `mark_overdue`."""
-    balance_minor = order.balance_due_minor
+    balance_minor = get_balance_minor(order)
     has_paid = order.paid_minor > order.refunded_minor
     if balance_minor < 0:
         return "refund_due"

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import csv
 import io
-from collections import Counter
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 
@@ -32,6 +30,7 @@ from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.rpc_schemas import (
     CurrencyStatementsView,
     DetailedStatementView,
@@ -52,23 +51,16 @@ DUE_DAY = 14
 _Discrepancy = AccountDiscrepancy | StatementDiscrepancy
 
 
-def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
-    """Build all members' billing statements for a period."""
+def load_statements(
+    tx: Transaction, context: NodeContext, period: AccountingPeriod, books: CoopBooks | None = None
+) -> StatementRun:
+    """Build all members' billing statements for a period. Pass the *books* to read them once for several periods."""
     coop = context.require_coop()
     trades = TradeSnapshot(tx, coop).apply_audits()
     disputed_months = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, period.first))]
     accounts = trades.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
-    if period.last >= to_month(context.env.now_ms()) and tx.table(TreasurySaleTable).list_unpublished_accounts():
-        # An open month shows this member's fees at once, as the treasury report does.
-        trades = TradeSnapshot(tx, coop).add_unpublished_sales(context.member_id).apply_audits()
-    journal = reports.load_journal(tx, context).valid_entries
-    run = statements.build_statements(accounts, trades.reconcile(period), journal, period.first, period.last)
-    by_member = dict(run.statements)
-    coop_fees = Counter(run.coop_fees)
-    for key, minor in reports.compute_clawback_fees(tx, context, trades, period).items():
-        by_member.setdefault(key, statements.MemberStatement()).fee_minor += minor
-        coop_fees[key[1]] += minor
-    return replace(run, statements=by_member, coop_fees=coop_fees)
+    booked = (books or CoopBooks(tx, context)).sum_statements(period)
+    return statements.build_statements(accounts, booked, period.first)
 
 
 def get_due_ms(billed_month: int) -> int:

@@ -6,48 +6,31 @@ See protocol/spec/treasury.md, section 3.5.
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import UTC, date
+from datetime import date
 from functools import cached_property
 from typing import Any
 
 from msgspec.structs import asdict, replace
 
-from coopnode.common.i18n import format_month, to_date
-from coopnode.common.money import format_tax_rate
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.allocation import allocate_by_weight
-from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury import journal
-from coopnode.protocol.treasury.journal import FeeAccrual, JournalEntry, JournalEntryKind
+from coopnode.protocol.treasury.journal import FeeAccrual
 from coopnode.protocol.treasury.models import to_month
-from coopnode.shop.invoices.tax_ids import get_vat_country
+from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.periods import ONE_DAY, DateRange, apply_closings, get_month_end
-from coopnode.shop.ledger.postings import TREASURY_METHOD
+from coopnode.shop.ledger.periods import DateRange, get_month_end
+from coopnode.shop.ledger.postings import OFFSET_METHOD, sum_postings
+from coopnode.shop.ledger.taxes import iter_tax_settlements
 from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.journal_books import JournalBooks
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
-ACCRUAL = "accrual"
-"""The type of an entry for what is due but not invoiced."""
-REBATE_SHARE = "rebate_share"
-_ACCOUNTS = {
-    JournalEntryKind.FEE: Account.FEE_INCOME,
-    JournalEntryKind.FEE_REFUND: Account.FEE_INCOME,
-    JournalEntryKind.CONTRIBUTION: Account.CONTRIBUTION_INCOME,
-    JournalEntryKind.REBATE: Account.REBATES,
-    JournalEntryKind.EXPENSE: Account.GENERAL_EXPENSE,
-    JournalEntryKind.PATRONAGE_REFUND: Account.PATRONAGE_EXPENSE,
-    JournalEntryKind.PAYMENT: Account.MEMBERS,
-    JournalEntryKind.PAYOUT: Account.MEMBERS,
-    JournalEntryKind.SHARE_PAYMENT: Account.CAPITAL,
-    JournalEntryKind.SHARE_REPAYMENT: Account.CAPITAL,
-}
 _MEMBER_ACCOUNTS = {
     Account.FEE_INCOME: Account.FEE_EXPENSE,
     Account.CONTRIBUTION_INCOME: Account.CONTRIBUTION_EXPENSE,
@@ -57,19 +40,18 @@ _MEMBER_ACCOUNTS = {
     Account.CAPITAL: Account.SHARE,
 }
 """The member's account for each of the co-op's. What the co-op buys from a member is among their sales already."""
-_MAX_ROUNDING_MINOR = 2
+_ALL_MONTHS = AccountingPeriod(0, journal.MAX_MONTH)
 _FeeKey = tuple[bytes, int, str]
 """(member ID, month, currency)"""
 
 
-class CoopBooks:
-    """The co-op's entries. One that concerns a member has their ID in hex as its `order_id`."""
+class CoopBooks(JournalBooks):
+    """The journal's entries, and the fees that follow from the members' sales reports."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        super().__init__(reports.load_journal(tx, context), CatalogReader(tx, context).get_member_name)
         self._tx = tx
         self._context = context
-        self._catalog = CatalogReader(tx, context)
-        self.journal = reports.load_journal(tx, context)
 
     @property
     def closed_until(self) -> date | None:
@@ -79,18 +61,31 @@ class CoopBooks:
     @cached_property
     def entries(self) -> list[LedgerEntry]:
         """All entries, oldest first."""
-        accrued = [(record_id, self._build_accrual(accrual)) for record_id, accrual in self._iter_accruals()]
-        booked = (self._apply_closings(*row) for row in (*self._iter_recorded(), *accrued))
-        return sorted((entry for entry in booked if not entry.is_empty), key=lambda entry: (entry.day, entry.sent_ms))
+        accrued = (
+            self._apply_closings(record_id, self._build_accrual(row)) for record_id, row in self._iter_accruals()
+        )
+        booked = _sort_entries((*self.recorded, *accrued))
+        return _sort_entries((*booked, *iter_tax_settlements(booked)))
 
     @cached_property
     def uninvoiced(self) -> list[FeeAccrual]:
         """Each member's sales in each month, and the part of the fee on them that is not invoiced."""
-        fees, sales = self._fees_and_sales
-        fees = fees.copy()
-        for invoice in self.journal.invoices.values():
-            fees[_get_fee_key(invoice)] -= invoice["amount_minor"]
-        return [FeeAccrual(*key, fees[key], sales[key]) for key in sorted(fees)]
+        return self._list_uninvoiced(_ALL_MONTHS)
+
+    def sum_statements(self, months: AccountingPeriod) -> dict[tuple[bytes, str], MemberStatement]:
+        """Return the postings to each member's accounts for some months' statements, by member ID and currency."""
+        sums = defaultdict[tuple[bytes, str], MemberStatement](MemberStatement)
+        for entry in (*self.recorded, *map(self._build_accrual, self._list_uninvoiced(months))):
+            if not (entry.statement_month and months.contains(entry.statement_month)):
+                continue
+            statement = sums[bytes.fromhex(entry.order_id), entry.currency]
+            if entry.paid_minor:
+                statement.fee_paid_minor -= sum_postings([entry], Account.RECEIVABLE)
+                statement.net_paid_minor -= sum_postings([entry], Account.MEMBERS)
+            else:
+                statement.fee_minor += sum_postings([entry], Account.RECEIVABLE)
+                statement.rebate_minor -= sum_postings([entry], Account.MEMBERS)
+        return {key: statement for key, statement in sums.items() if statement != MemberStatement()}
 
     def sum_sales(self, period: DateRange, currency: str) -> int:
         """Return the members' sales in a period. Those reported after its closing count in the next."""
@@ -119,6 +114,8 @@ class CoopBooks:
         prefix = f"{self._context.require_coop().coop_id.hex()[:8]} "
         ids = set()
         for entry in (*(entry for _, entry in self._iter_recorded()), *self._iter_own_accruals()):
+            if entry.payment_method == OFFSET_METHOD:  # The member has one account for the whole statement.
+                continue
             if entry.order_id == self._context.member_id.hex() and entry.account in _MEMBER_ACCOUNTS:
                 ids.add(prefix + entry.id)
                 yield replace(
@@ -136,7 +133,7 @@ class CoopBooks:
 
     def _iter_own_accruals(self) -> Iterator[LedgerEntry]:
         """Yield each whole fee, and what each invoice takes off it, which a restored closing may not have known."""
-        for key, fee_minor in self._fees_and_sales[0].items():
+        for key, fee_minor in self._sum_fees(_ALL_MONTHS)[0].items():
             if key[0] == self._context.member_id:
                 yield self._build_accrual(FeeAccrual(*key, fee_minor, 0))
         for invoice in self.journal.invoices.values():
@@ -144,34 +141,49 @@ class CoopBooks:
             yield replace(self._build_accrual(accrual), sent_ms=invoice["at_ms"])
 
     @cached_property
-    def _fees_and_sales(self) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
-        fees, sales = self._load_fees()
-        known = {*self._context.require_state().current, *(key[0] for key in sales)}
+    def _trades(self) -> TradeSnapshot:
+        trades = TradeSnapshot(self._tx, self._context.require_coop())
+        return trades.add_unpublished_sales(self._context.member_id).apply_audits()
+
+    @cached_property
+    def _lacking_members(self) -> set[bytes]:
+        """The former members who were charged fees, and whose reports this node lacks."""
+        members = {accrual.member for accrual in self.journal.accruals.values()}
+        members |= {invoice["member"] for invoice in self.journal.invoices.values()}
+        members.difference_update(self._context.require_state().current)
+        return members and members - {key[0] for key in self._load_fees(_ALL_MONTHS)[1]}
+
+    def _list_uninvoiced(self, months: AccountingPeriod) -> list[FeeAccrual]:
+        fees, sales = self._sum_fees(months)
+        for invoice in self.journal.invoices.values():
+            fees[_get_fee_key(invoice)] -= invoice["amount_minor"]
+        return [FeeAccrual(*key, fees[key], sales[key]) for key in sorted(fees) if months.contains(key[1])]
+
+    def _sum_fees(self, months: AccountingPeriod) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
+        """Return the fees and the sales, which are complete only for the given months."""
+        fees, sales = self._load_fees(months)
         # If this node lacks a former member's reports, what was charged by the last closing stands.
         for accrual in self.journal.accruals.values():
-            is_lacking = accrual.member not in known
+            is_lacking = accrual.member in self._lacking_members
             fees[accrual.key] += accrual.fee_minor if is_lacking else 0
             sales[accrual.key] += accrual.sales_minor if is_lacking else 0
         accrued = set(fees)
         for record_id, invoice in self.journal.invoices.items():
             is_covered = any(row.covers(*self.journal.keys[record_id]) for row in self.journal.closings[-1:])
-            if invoice["member"] not in known and (is_covered or _get_fee_key(invoice) not in accrued):
+            if invoice["member"] in self._lacking_members and (is_covered or _get_fee_key(invoice) not in accrued):
                 fees[_get_fee_key(invoice)] += invoice["amount_minor"]
         return fees, sales
 
-    def _apply_closings(self, record_id: bytes, entry: LedgerEntry) -> LedgerEntry:
-        key = self.journal.keys.get(record_id)
-        closings = ((get_month_end(row.month), key is not None and row.covers(*key)) for row in self.journal.closings)
-        return entry.move_to(apply_closings(entry.day, closings))
-
-    def _load_fees(self) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
-        """Return the fees as the monthly statements have them, and the sales."""
+    def _load_fees(self, months: AccountingPeriod) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
+        """Return the fees and the sales according to the members' reports."""
         tx = self._tx
         context = self._context
-        trades = TradeSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id).apply_audits()
+        trades = self._trades
         # A member can report any month, and any text as a currency.
         year_before_founding = to_month(context.require_coop().genesis.time_ms) - 100
-        until_now = AccountingPeriod(year_before_founding, to_month(context.env.now_ms()))
+        until_now = AccountingPeriod(
+            max(months.first, year_before_founding), min(months.last, to_month(context.env.now_ms()))
+        )
         has_clawbacks = bool(reports.compute_clawback_fees(tx, context, trades, until_now))
         fees = Counter[_FeeKey]()
         sales = Counter[_FeeKey]()
@@ -199,125 +211,10 @@ class CoopBooks:
             if rest.fee_minor or rest.sales_minor:
                 yield b"", rest
 
-    def _iter_recorded(self) -> Iterator[tuple[bytes, LedgerEntry]]:
-        """Yield the entries of payments and invoices, each with the ID of the record that caused it."""
-        for record_id, invoice in self.journal.invoices.items():
-            yield record_id, self._build_invoice(record_id, invoice)
-        for payment in self.journal.entries:
-            rows = [(payment.entry_id, self._build_payment(payment)), *self._iter_rebate_shares(payment)]
-            yield from rows
-            if reversal := payment.reversal:
-                yield from ((reversal.entry_id, _reverse(entry, payment.entry_id, reversal)) for _, entry in rows)
-
-    def _start_entry(self, entry_id: str, kind: str, member_id: bytes | None, day: date, currency: str) -> LedgerEntry:
-        entry = LedgerEntry(entry_id, kind, day, day, currency, account=Account.FEE_INCOME)
-        if member_id is None:
-            return entry
-        return replace(entry, order_id=member_id.hex(), party=self._catalog.get_member_name(member_id))
-
-    def _build_accrual(self, accrual: FeeAccrual) -> LedgerEntry:
-        entry_id = f"fee {accrual.member.hex()} {accrual.month} {accrual.currency}"
-        entry = self._start_entry(entry_id, ACCRUAL, accrual.member, get_month_end(accrual.month), accrual.currency)
-        return replace(entry, net_minor=accrual.fee_minor, description=format_month(accrual.month))
-
-    def _build_invoice(self, record_id: bytes, invoice: Mapping[str, Any]) -> LedgerEntry:
-        day = to_date(invoice["at_ms"], UTC)
-        entry = self._start_entry(record_id.hex(), "", invoice["member"], day, invoice["currency"])
-        entry = replace(entry, sent_ms=invoice["at_ms"], country=self.journal.get_country(invoice["at_ms"]))
-        if invoice["tax_category"] == TaxCategory.REVERSE_CHARGE:
-            vat_id = str(invoice.get("vat_id", ""))  # Release 0.3 did not record it.
-            country = get_vat_country(vat_id) or ""
-            entry = replace(entry, party_vat_id=vat_id, country=country, is_foreign=country != entry.country)
-        return add_bill(entry, invoice["month"], invoice)
-
-    def _build_payment(self, payment: JournalEntry) -> LedgerEntry:
-        day = _get_day(payment)
-        stamp = self.journal.keys[payment.entry_id][1][:13]  # when it was entered
-        entry = replace(
-            self._start_entry(payment.entry_id.hex(), payment.kind.value, payment.member_id, day, payment.currency),
-            sent_ms=int(stamp) if stamp.isdigit() else payment.at_ms,
-            account=_ACCOUNTS[payment.kind],
-            party=reports.get_payee(payment, self._catalog),
-            description=payment.record.get("description", format_month(payment.month) if payment.month else ""),
-            paid_minor=payment.amount_minor,
-            payment_method=TREASURY_METHOD,
-            payment_id=payment.entry_id.hex(),
-        )
-        if payment.kind in journal.PASS_THROUGH_KINDS:
-            entry = replace(entry, party_account=Account.MEMBERS)
-        elif payment.is_tax_payment:
-            entry = replace(entry, party_account=Account.OUTPUT_TAX)
-        elif payment.kind not in journal.FEE_KINDS or payment.member_id is None:
-            # Nothing was due before, so the payment is its own charge.
-            entry = replace(entry, net_minor=payment.amount_minor - payment.tax_minor, tax_minor=payment.tax_minor)
-            entry = replace(entry, country=self.journal.get_country(payment.at_ms))
-        if payment.kind is JournalEntryKind.EXPENSE:
-            return replace(entry, is_purchase=True, deducts_tax=True)
-        return entry if payment.kind in journal.INCOME_KINDS else -entry
-
-    def _iter_rebate_shares(self, rebate: JournalEntry) -> Iterator[tuple[bytes, LedgerEntry]]:
-        if (division := rebate.division) is None:
-            return
-        parts = rebate.divide_rebate()
-        taxes = allocate_by_weight(rebate.tax_minor, list(parts.values()))
-        for (member_id, part_minor), tax_minor in zip(parts.items(), taxes, strict=True):
-            entry_id = f"{rebate.entry_id.hex()} {member_id.hex()}"
-            entry = replace(
-                self._start_entry(entry_id, REBATE_SHARE, member_id, _get_day(rebate), rebate.currency),
-                document_day=to_date(division.at_ms, UTC),
-                sent_ms=division.at_ms,
-                account=Account.REBATES,
-                party_account=Account.MEMBERS,
-                net_minor=tax_minor - part_minor,
-                tax_minor=-tax_minor,
-                country=self.journal.get_country(rebate.at_ms),
-                description=reports.get_payee(rebate, self._catalog),
-            )
-            yield division.entry_id, entry
-
-
-def add_bill(entry: LedgerEntry, month: int, bill: Mapping[str, Any]) -> LedgerEntry:
-    """Complete the entry of a document for a month's fee or commission, given its `bills.FIELDS`."""
-    rate = TaxRate(TaxCategory.STANDARD, bill["tax_bp"])
-    net_minor = round(rate.to_net(bill["amount_minor"]))
-    tax_minor = bill["amount_minor"] - net_minor
-    # Nothing has checked that the issuer's figures fit together.
-    if max(abs(bill["net_minor"] - net_minor), abs(bill["tax_minor"] - tax_minor)) <= _MAX_ROUNDING_MINOR:
-        net_minor = bill["net_minor"]
-        tax_minor = bill["tax_minor"]
-    return replace(
-        entry,
-        type="credit_note" if bill["credits"] else "invoice",
-        day=min(entry.day, get_month_end(month)),
-        number=bill["number"],
-        invoice=bill["credits"] or bill["number"],
-        tax_category=bill["tax_category"],
-        tax_percent=format_tax_rate(bill["tax_bp"]),
-        net_minor=net_minor,
-        tax_minor=tax_minor,
-        rounding_minor=bill["amount_minor"] - net_minor - tax_minor,
-    )
-
-
-def _get_day(payment: JournalEntry) -> date:
-    """Return the date in the treasurer's time zone, if the record states one that can be, and else in UTC."""
-    day = to_date(payment.at_ms, UTC)
-    near = (day - ONE_DAY, day + ONE_DAY) if day < date.max else ()
-    return next((other for other in near if str(other) == payment.record.get("day")), day)
-
 
 def _get_fee_key(invoice: Mapping[str, Any]) -> _FeeKey:
     return invoice["member"], invoice["month"], invoice["currency"]
 
 
-def _reverse(entry: LedgerEntry, payment_id: bytes, reversal: journal.JournalReversal) -> LedgerEntry:
-    day = to_date(reversal.at_ms, UTC)
-    return replace(
-        -entry,
-        id=entry.id.replace(payment_id.hex(), reversal.entry_id.hex()),
-        # The members may have seen a finished year's report, even if nobody has closed it.
-        day=day if day.year > entry.day.year and not reversal.is_backdated else entry.day,
-        document_day=day,
-        sent_ms=reversal.at_ms,
-        description=f"Reversal of {payment_id.hex()}: {reversal.reason}",
-    )
+def _sort_entries(entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
+    return sorted((entry for entry in entries if not entry.is_empty), key=lambda entry: (entry.day, entry.sent_ms))

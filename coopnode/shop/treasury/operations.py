@@ -198,7 +198,12 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
         )
-    fields = {"currency": currency, "member": member_id, "month": period.last}
+    fields = {
+        "currency": currency,
+        "member": member_id,
+        "month": period.last,
+        **_date_record(tx, context, request.date),
+    }
     values = [
         fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
     ]
@@ -288,7 +293,7 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     now_ms = context.env.now_ms()
     currency = _resolve_currency(context, request.currency)
     texts = {"name": request.name, "description": request.description, "url": request.url}
-    record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
+    record: Json = {"kind": request.kind, "currency": currency}
     if request.amount.strip().startswith("-"):
         raise InvalidInputError("The amount cannot be negative. To correct an entry, reverse it.")
     record["amount_minor"] = parse_price_input(request.amount, currency, "amount")
@@ -303,25 +308,31 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         record["month"] = parse_period(request.period, now_ms).last
     elif request.kind in journal.PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
-    record["day"] = str(parse_past_day(request.date, to_date(now_ms, context.config.zone), "date"))
-    if request.date.strip():
-        record["at_ms"] = min(now_ms, parse_date_ms(request.date) + DAY_MS // 2)
+    record |= _date_record(tx, context, request.date)
     if request.until.strip():
         record["until_ms"] = parse_last_day_ms(request.until, "until")
     if proposal := request.proposal.strip():
         record["poll"] = _find_spending_poll(tx, context, proposal)
     if not record.get("url", "https://").startswith(("https://", "http://")):
         raise InvalidInputError("The link must start with https://.")
-    if not reports.is_treasurer(tx, context, record["at_ms"]):
-        raise InvalidInputError(
-            "You were not the treasurer on that date. The treasurer at the time must record this entry."
-        )
     try:
         return journal.parse_journal_entry(record)
     except ProtocolError as error:
         raise InvalidInputError(
             "Invalid journal entry: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
+
+
+def _date_record(tx: Transaction, context: NodeContext, text: str) -> Json:
+    """Return a payment's fields for an entered date, by default today. Raises InvalidInputError."""
+    now_ms = context.env.now_ms()
+    day = parse_past_day(text, to_date(now_ms, context.config.zone), "date")
+    at_ms = min(now_ms, parse_date_ms(text) + DAY_MS // 2) if text.strip() else now_ms
+    if not reports.is_treasurer(tx, context, at_ms):
+        raise InvalidInputError(
+            "You were not the treasurer on that date. The treasurer at the time must record this entry."
+        )
+    return {"at_ms": at_ms, "day": str(day)}
 
 
 def _parse_tax_amount(request: RecordJournalEntry, currency: str, amount_minor: int) -> int:

@@ -30,13 +30,14 @@ class PayoutCheck:
     """Compares the journal's outflows with the amounts due. Computes each statement and refund at most once."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
-        loaded = reports.load_journal(tx, context)
-        self._entries = loaded.valid_entries
-        self._invoices = loaded.invoices.values()
+        self.books = CoopBooks(tx, context)
+        self._entries = self.books.journal.valid_entries
         self._state = context.require_state()
         self._approved = reports.list_approved_spending(tx, context.require_coop())
         self._load_statements = cache(
-            lambda month: billing_statements.load_statements(tx, context, AccountingPeriod(month, month)).statements
+            lambda month: (
+                billing_statements.load_statements(tx, context, AccountingPeriod(month, month), self.books).statements
+            )
         )
         self.get_refunds = cache(
             lambda year, currency: (
@@ -71,18 +72,11 @@ class PayoutCheck:
             remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
         return max(0, remaining_minor)
 
-    def _sum_tax(self, currency: str) -> int:
-        """Return the tax that the co-op has taken in, less what it has paid to suppliers."""
-        tax_minor = sum(int(row["tax_minor"]) for row in self._invoices if row["currency"] == currency)
-        for entry in self._entries:
-            if entry.currency == currency and entry.division is None and _get_claim(entry)[2] != _TAX_OFFICE:
-                tax_minor += entry.tax_minor if entry.kind in journal.INCOME_KINDS else -entry.tax_minor
-        return tax_minor
-
     def _get_due_minor(self, claim: _Claim) -> int:
         kind, currency, subject, period = claim
         if subject == _TAX_OFFICE:
-            return self._sum_tax(currency)
+            entries = (entry for entry in self.books.recorded if entry.currency == currency)
+            return self._paid[claim] - sum_postings(entries, *TAX_ACCOUNTS)
         if kind is journal.JournalEntryKind.EXPENSE:
             return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
         if kind is journal.JournalEntryKind.PATRONAGE_REFUND:

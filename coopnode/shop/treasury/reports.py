@@ -25,6 +25,8 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.ledger.periods import DateRange
+from coopnode.shop.treasury.journal_books import JournalBooks, get_payee
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 
@@ -43,11 +45,6 @@ def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJourn
     office = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
     rows = [(member, key, value) for member in terms for _, key, value in office.get_valid_records(member).values()]
     return journal.build_journal(rows, terms)
-
-
-def get_payee(entry: journal.JournalEntry, catalog: CatalogReader) -> str:
-    """Return the name of a journal entry's payer or payee, or ""."""
-    return catalog.get_member_name(entry.member_id) if entry.member_id else str(entry.record.get("name", ""))
 
 
 def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPeriod, *, has_traded: bool) -> bool:
@@ -91,7 +88,8 @@ def compute_refunds(
     if first:  # Joining or leaving later must not distribute the same surplus again.
         members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.at_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
-    other_minor = journal.sum_other_result(loaded, currency, year)
+    books = JournalBooks(loaded, bytes.hex)  # Sums need no names.
+    other_minor = books.sum_other_result(DateRange.from_months(period.first, period.last), currency)
     accounts = trades.get_accounts(AccountingPeriod(period.first, last_month))
     other_minor += sum(fees_paid[payer] for payer in fees_paid.keys() - accounts.keys() - members)
     return refunds.allocate_surplus(
@@ -198,7 +196,11 @@ def list_sponsors(tx: Transaction, context: NodeContext, catalog: CatalogReader)
     sponsors = {}
     for entry in catalog.get_or_compute("sponsors", lambda: load_journal(tx, context).valid_entries):
         is_current = entry.at_ms <= context.env.now_ms() <= entry.record.get("until_ms", 0)
-        if entry.kind is JournalEntryKind.CONTRIBUTION and is_current and (name := get_payee(entry, catalog)):
+        if (
+            entry.kind is JournalEntryKind.CONTRIBUTION
+            and is_current
+            and (name := get_payee(entry, catalog.get_member_name))
+        ):
             url = entry.record.get("url", "")  # untrusted: the record may come from other software
             key = "".join(filter(str.isalnum, name.casefold()))
             sponsors[key] = name, url if url.startswith(("https://", "http://")) else ""

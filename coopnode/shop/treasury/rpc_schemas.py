@@ -328,6 +328,7 @@ class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid
     currency: Annotated[str, Option("Currency. Default: the configured currency.", kind="currency")] = ""
     expected_minor: int | None = None
     """The outstanding amount shown to the user. If it has changed since, nothing is recorded."""
+    date: Annotated[str, Option("When the money moved (YYYY-MM-DD). Default: today.")] = ""
 
 
 class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof"):

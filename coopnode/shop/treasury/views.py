@@ -15,13 +15,14 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
+from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import DateRange, get_month
 from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.treasury import reports, rpc_schemas
 from coopnode.shop.treasury.billing_statements import build_discrepancy_view, may_be_delayed
-from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.journal_books import get_payee
 from coopnode.shop.treasury.payouts import PayoutCheck
 from coopnode.shop.treasury.rpc_schemas import (
     DisputedTradeView,
@@ -45,10 +46,10 @@ class TreasuryReport:
         coop = context.require_coop()
         trades = TradeSnapshot(tx, coop).add_unpublished_sales(context.member_id)
         self._reconciliation = trades.apply_audits().reconcile(period)
-        self._clawbacks = reports.compute_clawback_fees(tx, context, trades, period)
-        self._books = CoopBooks(tx, context)
-        self._journal = self._books.journal
         self._payouts = PayoutCheck(tx, context)
+        self._books = self._payouts.books
+        self._journal = self._books.journal
+        self._statements = self._books.sum_statements(period)
         self._costs = list(reports.iter_node_costs(tx, coop))
 
     def to_view(self) -> rpc_schemas.TreasuryReportView:
@@ -120,17 +121,18 @@ class TreasuryReport:
 
     def _iter_members(self, currency: str) -> Iterator[MemberTotalsView]:
         price = partial(PriceSchema.from_minor, currency=currency)
-        fees_paid = journal.sum_paid_fees(self._journal.valid_entries, currency, self._period.first, self._period.last)
+        statements = {member: row for (member, code), row in self._statements.items() if code == currency}
         year = self._period.first // 100
         shares = self._payouts.get_refunds(year, currency)
         by_member = {
             member: totals for (member, code), totals in self._reconciliation.totals.items() if code == currency
         }
-        for member_id in {*by_member, *fees_paid, *self._context.require_state().current}:
+        for member_id in {*by_member, *statements, *self._context.require_state().current}:
             totals = by_member.get(member_id, MemberTotals())
-            paid_minor = fees_paid[member_id]
+            statement = statements.get(member_id, MemberStatement())
+            paid_minor = statement.fee_paid_minor
             refunded_minor = self._payouts.get_refund_paid_minor(member_id, year, currency)
-            fee_minor = totals.fee_minor + self._clawbacks[member_id, currency]
+            fee_minor = statement.fee_minor
             if member_id in by_member or member_id in shares or fee_minor or paid_minor or refunded_minor:
                 yield MemberTotalsView(
                     member=member_id.hex(),
@@ -151,9 +153,9 @@ def _sum_by_kind(entries: list[LedgerEntry]) -> Counter[str]:
     """Return the co-op's own money that came in or went out, by the kind of journal entry."""
     totals = Counter[str]()
     for entry in entries:
-        if entry.account in (*INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS):
+        if entry.paid_minor and entry.account in (*INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS):
             sign = 1 if entry.type in journal.INCOME_KINDS else -1
-            totals[entry.type] += sign * sum_postings([entry], Account.TREASURY)
+            totals[entry.type] += sign * sum_postings([entry], Account.TREASURY, Account.MEMBERS)
     totals[journal.JournalEntryKind.REBATE.value] = -sum_postings(entries, Account.REBATES)
     return totals
 
@@ -187,7 +189,7 @@ def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> Jo
         at_ms=entry.at_ms,
         amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
         is_income=entry.kind in journal.INCOME_KINDS,
-        payee=reports.get_payee(entry, catalog),
+        payee=get_payee(entry, catalog.get_member_name),
         recorded_by=get_name(entry.treasurer_id),
         month=entry.month if entry.kind in journal.PER_MEMBER_KINDS else 0,
         description=entry.record.get("description", ""),

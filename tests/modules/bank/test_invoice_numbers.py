@@ -11,7 +11,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, ReopenBankTransaction, SettleBankTransaction
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from tests.modules.bank.statements import REVERSAL, assign, buy, decide, import_files, list_transactions, to_camt
+from tests.modules.books.bookkeeping import report
 from tests.modules.trade_accounts.trade_environment import get_balances, load_invoice_file, set_terms, ship_orders
 from tests.shop.payments.payment_steps import get_state
 from tests.support.bank_files import bank_csv, camt, camt_entry
@@ -119,6 +121,8 @@ def test_short_payment_is_settled_with_a_credit_note(shop: OrderEnvironment, sta
     import_files(shop, to_camt((931, reference if status == "matched" else number)))
     (transaction,) = list_transactions(shop, status)
     assert transaction["shortfall"]["minor"] == 19
+    shop.post.execute("anna", rpc(SubmitOrderAction), order=order, action="shipment", ship_unpaid=True)
+    shop.net.clock.tick(31 * 24 * 60)
     with pytest.raises(InvalidInputError, match="has changed"):
         decide(shop, SettleBankTransaction, transaction, expected_minor=18)
     assert decide(shop, SettleBankTransaction, transaction)["status"] == "matched"
@@ -126,6 +130,7 @@ def test_short_payment_is_settled_with_a_credit_note(shop: OrderEnvironment, sta
         decide(shop, SettleBankTransaction, transaction)
     note = ElementTree.fromstring(load_invoice_file(shop, "bert", order, "credit-note"))
     assert (note.findtext(".//{*}PayableAmount"), note.findtext("{*}TaxTotal/{*}TaxAmount")) == ("0.19", "0.02")
+    assert report(shop, "sales", "2027-01")[0][-1] == 931
     assert get_state(shop, order) == PAID
 
 

@@ -14,7 +14,12 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, MapAccount
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
+from coopnode.shop.orders.automatic_texts import NOT_PAID
+from coopnode.shop.orders.operations import send_order_event
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
@@ -247,3 +252,16 @@ def test_completing_a_month_issues_one_invoice_for_a_monthly_customer(env: Order
     set_time(env, "2027-04-03T10:00Z")
     complete(env)
     assert [row[:2] for row in report(env, "documents")] == [("INV-27-00001", "2027-04-03")]
+
+
+def test_late_payment_of_a_debt_that_release_0_3_closed_is_recovered(env: OrderEnvironment) -> None:
+    env.send_event("anna", order := env.buy(("PAN", 1)), "shipment")
+    env.send_event("anna", order, "invoice")
+    context = env.net["anna"].context
+    event = OrderSide.SELLER, OrderEventKind.RECEIVE_RETURN, {"lines": [[0, 1]], "text": NOT_PAID}
+    context.write(lambda tx: send_order_event(MessageBox(tx, context), bytes.fromhex(order), *event))
+    complete(env)
+    view = env.send_event("anna", order, "confirm_payment", amount_minor=1_785)
+    assert (view["payment"]["status"], view["balance_due"]["minor"], report(env, "advances")) == ("paid", 0, [])
+    assert (report(env, "result")[0][1], report(env, "tax_due")[0][-1]) == (1_500, 285)
+    assert env.send_event("anna", order, "confirm_payment", amount_minor=5)["balance_due"]["minor"] == -5

@@ -5,11 +5,13 @@ from __future__ import annotations
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
+from tests.modules.books.bookkeeping import report
 from tests.shop.taxes import sample_shops
 from tests.shop.taxes.sample_shops import buy, charge, get_day, invoice, move_shop
 from tests.support.order_environment import OrderEnvironment, run
@@ -37,8 +39,9 @@ def test_invoices_and_report_keep_gst_and_pst_apart(columbia: OrderEnvironment) 
         ("CA", "GST", 22_000, 0, 1_100),
         ("CA-BC", "PST", 11_000, 11_000, 770),
         ("CA-ON", "HST", 11_000, 0, 1_430),
-        ("United States", "", 0, 11_000, 0),
     ]
+    assert [row["texts"][0] for row in rows] == ["Canada", "British Columbia", "Ontario"]
+    assert report(columbia, "tax_due", year) == [("CA", 2_530, 0, 2_530, 2_530), ("CA-BC", 770, 0, 770, 770)]
     assert b"liabilities:tax:CA-BC:PST,-7.70" in run(columbia, ExportBooks, period=year)["content"]
 
 
@@ -105,5 +108,19 @@ def test_norwegian_shop_asks_where_it_cannot_know(env: OrderEnvironment) -> None
     for place in ("NO 9170", "FR 75001"):
         assert [line["amount"]["minor"] for line in buy(env, "keg", place)["lines"]] == [10_000, 2_000]
     env.send_event("anna", buy(env, "keg", "NO 5003")["id"], "confirm_payment")
-    report = run(env, GetBookReport, period=get_day(env, 0)[:4])
-    assert (report["tables"]["tax"]["rows"], "without tax" in str(report["warnings"])) == ([], True)
+    year = get_day(env, 0)[:4]
+    assert (report(env, "tax", year), "without tax" in str(run(env, GetBookReport, period=year))) == ([], True)
+    run(env, SetInvoiceSettings, advance_tax="payment")
+    assert [row[:3] for row in report(env, "taxed_advances", year)] == [("NO", "S", "25")]
+
+
+def test_early_invoice_is_taxed_at_once_but_is_revenue_on_delivery(columbia: OrderEnvironment) -> None:
+    order = buy(columbia, "drill", "CA V8W 1A1")["id"]
+    columbia.send_event("anna", order, "invoice")
+    months = get_day(columbia, 0)[:7], get_day(columbia, 31)[:7]
+    columbia.net.clock.tick(31 * 24 * 60)
+    assert "record the delivery" in str(run(columbia, CloseBooks, period=months[0])["warnings"])
+    columbia.send_event("anna", order, "shipment")
+    assert [[row[-1] for row in report(columbia, "tax_due", month)] for month in months] == [[550, 770], []]
+    assert [report(columbia, "result", month)[0][-1] for month in months] == [0, 11_000]
+    assert report(columbia, "balance", months[0])[0][-1] == 12_320

@@ -21,10 +21,10 @@ from coopnode.protocol.treasury import refunds, sales, sales_reports
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind, RebateDivision
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
-from coopnode.protocol.treasury.statements import build_statements
+from coopnode.protocol.treasury.statements import MemberStatement, build_statements
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.order_harness import BUYER, START_MS, OrderHarness
-from tests.support.reconciliation import reconcile_accounts
+from tests.support.reconciliation import book_fees
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
 YEAR = to_month(START_MS) // 100
@@ -202,11 +202,14 @@ def test_no_sequence_of_self_dealing_orders_raises_the_net_result(
     """The result is the statements (prices, commissions, fees and a divided rebate) plus the patronage refunds."""
     colluders = {member for order in invented for member in (order.seller, order.buyer, order.keeper) if member}
     division = RebateDivision(DORA, START_MS, purchases)
-    journal = [JournalEntry(JournalEntryKind.REBATE, START_MS, 300_000, "EUR", division=division)] if purchases else []
+    rebate = JournalEntry(JournalEntryKind.REBATE, START_MS, 300_000, "EUR", division=division if purchases else None)
 
     def compute_net_result(orders: Iterable[Order]) -> int:
         accounts = build_accounts(orders)
-        statements = build_statements(accounts, reconcile_accounts(accounts), journal).statements
+        booked = book_fees(accounts)
+        for member, part_minor in rebate.divide_rebate().items():
+            booked.setdefault((member, "EUR"), MemberStatement()).rebate_minor = part_minor
+        statements = build_statements(accounts, booked).statements
         shares = [
             allocate(accounts, basis, minor, reserve_bp, year) for year, minor in zip(YEARS, other_minor, strict=True)
         ]

@@ -15,7 +15,7 @@ from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
 from tests.protocol.builders import FAST_SETTINGS
-from tests.support.reconciliation import reconcile_accounts
+from tests.support.reconciliation import book_fees
 
 ANNA, BERT, CARA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c"))
 NOVEMBER_MS = 1_795_000_000_000
@@ -34,7 +34,14 @@ def make_ledgers(*sales: RecognizedSale) -> Ledgers:
 
 
 def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRun:
-    return statements.build_statements(ledgers, reconcile_accounts(ledgers), journal_entries, MONTH, MONTH)
+    booked = book_fees(ledgers)
+    for entry in journal_entries:
+        statement = booked.setdefault((entry.member_id or b"", entry.currency), MemberStatement())
+        if entry.kind in journal.FEE_KINDS:
+            statement.fee_paid_minor += entry.signed_minor
+        else:
+            statement.net_paid_minor += entry.signed_minor
+    return statements.build_statements(ledgers, booked, MONTH)
 
 
 def make_journal_entry(
@@ -107,14 +114,9 @@ def test_statement_has_agreed_amounts_and_reports_the_remainder() -> None:
     assert run_billing(make_ledgers(*sales)).statements[BERT, "EUR"].balance_minor == -1_300
 
 
-def test_journal_entries_settle_only_their_month_and_member() -> None:
+def test_settlement_separates_the_fee_from_the_rest() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT, 1_000))
-    others = [
-        make_journal_entry(JournalEntryKind.PAYOUT, 7, month=202612),
-        make_journal_entry(JournalEntryKind.CONTRIBUTION, 7),
-        journal.parse_journal_entry({"kind": "fee", "at_ms": NOVEMBER_MS, "amount_minor": 7, "currency": "EUR"}),
-    ]
-    statement = run_billing(ledgers, *others).statements[ANNA, "EUR"]
+    statement = run_billing(ledgers).statements[ANNA, "EUR"]
     assert (statement.balance_minor, statement.outstanding_minor) == (982, 982)
     assert statement.get_settlement_entries() == [(JournalEntryKind.FEE, 18), (JournalEntryKind.PAYOUT, 1_000)]
     paid = run_billing(
@@ -147,7 +149,7 @@ def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
         },
         buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
     }
-    run = statements.build_statements(accounts, reconcile_accounts({}), [], 202612, 202612)
+    run = statements.build_statements(accounts, {}, 202612)
     assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())
 
 

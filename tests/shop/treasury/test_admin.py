@@ -98,6 +98,7 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
     )
     approval = reports.ApprovedSpending(bytes(32), "Leaflets", 500, "EUR")
     monkeypatch.setattr(TradeSnapshot, "reconcile", lambda *_: reconciliation)
+    monkeypatch.setattr(TradeSnapshot, "list_months", lambda _, period: [period.last])
     monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
     monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "equal")
     await member.post_form("/admin/treasury", kind="contribution", amount="108")

@@ -49,15 +49,22 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order_operations.check_version(recording.load_sale(tx, context, thread_id), request.expected_version)
+    send_amendment(mailbox, thread_id, request.changes)
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges) -> None:
+    """Like `amend_order`, as part of another action."""
+    tx = mailbox.tx
+    context = mailbox.context
     order = recording.load_sale(tx, context, thread_id)
-    order_operations.check_version(order, request.expected_version)
     seller_automation.require_recovered(mailbox, thread_id)
-    recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, request.changes))
+    recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, changes))
     if is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": pending.message_id.hex()}
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
-    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
 def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> EventBody:

@@ -149,7 +149,7 @@ def _confirm_payment(sale: BulkSale) -> None:
 
 
 def _refund(sale: BulkSale) -> None:
-    if sale.order.balance_due_minor >= 0:
+    if payment_status.get_balance_minor(sale.order) >= 0:
         raise InvalidInputError("No refund is due on it.")
     _refuse_card(sale.order)
     sale.send(OrderEventKind.REFUND)

@@ -200,12 +200,13 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
 def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
     if "treasurer" not in context.require_state().offices:  # nobody could record a payment
         return
-    from coopnode.shop.treasury import billing_statements, reports, totals
+    from coopnode.shop.treasury import billing_statements, books, reports, totals
 
+    coop_books = books.CoopBooks(tx, context)
     month = to_month(context.env.now_ms())
     for _index in range(MAX_STATEMENT_MONTHS):
         month -= 89 if month % 100 == 1 else 1  # YYYYMM
-        run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month))
+        run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month), coop_books)
         period = format_month(month)
         path = f"/admin/treasury/statement?period={period}"
         count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
