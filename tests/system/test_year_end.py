@@ -202,6 +202,17 @@ def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year
     assert year.run("bert", GetAnnualReport)["year"] == 2027
 
 
+@pytest.mark.parametrize("corrected", ["", "2027-12-05"])
+def test_input_tax_waits_for_the_suppliers_invoice(year: TradingYear, corrected: str) -> None:
+    year.receive_juice()
+    set_time(year.env, "2028-01-09T09:00Z")
+    year.run("bert", ReceiveDelivery, group_buy="far", invoice_date="2028-01-05")
+    year.run("bert", CloseBooks, period="2027")
+    year.run("bert", ReceiveDelivery, group_buy="far", invoice_date=corrected)
+    year.run("bert", CloseBooks, period="2028-01-01..2028-01-08")
+    assert [year.ask_hledger("bert", period)["Assets:Input tax"] for period in ("2027", "2028")] == [0, 380]
+
+
 def test_treasurers_entry_has_their_local_date(year: TradingYear) -> None:
     appoint_treasurer(year.env.net, "anna")  # in Berlin
     set_time(year.env, "2027-12-31T23:30Z")

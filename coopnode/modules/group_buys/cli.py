@@ -120,6 +120,7 @@ def import_price_list(state: CliContext, /, file: Path, day: str, *, yes: bool, 
 @click.option("--freight", default="", help="Freight and fees, including tax.")
 @click.option("--date", default="", help="Day of the delivery, for your books. Default: today.")
 @click.option("--invoice", default="", help="Number of the supplier's bill.")
+@click.option("--invoice-date", default="", metavar="DATE", help="Date of the bill, if not that of the delivery.")
 @click.option("--paid", default="", metavar="DATE", help="Day on which you paid the bill.")
 def receive_delivery(
     state: CliContext, /, key: str, items: tuple[str, ...], prices: tuple[str, ...], **bill: str

@@ -265,6 +265,8 @@ class ReceiveDelivery(RpcRequest[GroupBuyView], tag="group_buy.receive"):
     """The number of the supplier's bill."""
     paid: str = ""
     """The day on which the bill, or what was left of it, was paid."""
+    invoice_date: str = ""
+    """At first, that of the delivery."""
 
 
 class GroupBuyFile(Struct):

@@ -28,7 +28,13 @@ def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: Grou
     before = load_entries(tx, name)
     day = parse_past_day(request.date, today, "date") if request.date or not before else before[0].day
     number = " ".join(request.invoice.split())[:64] or (before[0].number if before else key)
+    invoice_day = day
+    if request.invoice_date:
+        invoice_day = parse_past_day(request.invoice_date, today, "invoice_date")
+    elif before and before[0].document_day != before[0].day:
+        invoice_day = before[0].document_day
     charges = _build_charges(tx, context, name, group_buy, day, number)
+    charges = [replace(entry, document_day=invoice_day) for entry in charges]
     # A rate that a correction removes stays with nothing charged, so that a closed period gets its correction.
     entries = {entry.id: entry if entry.paid_minor else entry - entry for entry in before}
     entries |= {entry.id: replace(entry, sent_ms=before[0].sent_ms if before else now_ms) for entry in charges}

@@ -23,18 +23,18 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
     issued_on = {(entry.order_id, entry.number): entry.document_day for entry in documents}
     for entry in documents:
         day = issued_on.get((entry.order_id, entry.invoice), entry.day)
-        if get_month(day) > get_month(entry.day):
-            taxes = tuple(tax if is_deductible(entry, tax) else replace(tax, tax_minor=0) for tax in entry.taxes)
-            due = replace(
-                entry - entry,
-                id=f"input tax {entry.id}",
-                number="",
-                party_account=Account.PENDING_INPUT_TAX,
-                tax_minor=sum(tax.tax_minor for tax in taxes),
-                named_taxes=taxes if entry.named_taxes else (),
-            )
-            yield replace(-due, type="input_tax_postponed")
-            yield replace(due, type="input_tax_due", day=day)
+        taxes = tuple(tax if is_deductible(entry, tax) else replace(tax, tax_minor=0) for tax in entry.taxes)
+        due = replace(
+            entry - entry,
+            id=f"input tax {entry.id}",
+            number="",
+            party_account=Account.PENDING_INPUT_TAX,
+            tax_minor=sum(tax.tax_minor for tax in taxes),
+            named_taxes=taxes if entry.named_taxes else (),
+        )
+        yield replace(-due, type="input_tax_postponed")
+        # On the same day the two cancel out, and undo a closed postponement whose date was wrong.
+        yield replace(due, type="input_tax_due", day=day if get_month(day) > get_month(entry.day) else entry.day)
 
 
 def name_taxes(bills: Iterable[LedgerEntry], others: Iterable[LedgerEntry]) -> Iterator[LedgerEntry]:

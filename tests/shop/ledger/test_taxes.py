@@ -1,0 +1,34 @@
+"""Moving tax between accounts."""
+
+from __future__ import annotations
+
+from datetime import date
+
+import pytest
+from msgspec.structs import replace
+
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
+from coopnode.shop.ledger.postings import post, sum_postings
+from coopnode.shop.ledger.taxes import iter_tax_settlements, name_taxes
+
+DAY = date(2027, 1, 20)
+BILL = LedgerEntry("a", "invoice", DAY, DAY, "CAD", country="CA", tax_percent="5", net_minor=1_000, tax_minor=50)
+
+
+def test_bare_rate_shares_the_account_of_its_named_tax() -> None:
+    sale = replace(BILL, named_taxes=(BookedTax("CA", "GST", "5", 50), BookedTax("CA-BC", "PST", "7", 70)))
+    bills = name_taxes([BILL, replace(BILL, tax_percent="6")], [sale])
+    assert [post(bill)[-1].code for bill in bills] == ["liabilities:tax:CA:GST", "liabilities:tax:CA:6"]
+
+
+@pytest.mark.parametrize(("paid_minor", "balances"), [(40, [-50, 0, 0]), (90, [0, 0, 0]), (70, [0, 0, -20])])
+def test_payment_clears_the_months_that_it_matches_or_else_all_past_ones(paid_minor: int, balances: list[int]) -> None:
+    purchase = replace(BILL, is_purchase=True, deducts_tax=True, tax_minor=10)
+    payment = replace(
+        purchase - purchase, day=date(2027, 3, 9), paid_minor=paid_minor, party_account=Account.TAX_OFFICE
+    )
+    entries = [BILL, purchase, replace(BILL, day=date(2027, 2, 1)), payment]
+    entries += list(iter_tax_settlements(entries))
+    accounts = Account.OUTPUT_TAX, Account.INPUT_TAX, Account.TAX_OFFICE
+    assert [sum_postings(entries, account) for account in accounts] == balances
