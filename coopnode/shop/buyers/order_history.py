@@ -33,7 +33,7 @@ def add_checkouts(
         return list(access_tokens)
     for token in access_tokens:
         try:
-            first = checkout.list_checkout_orders(tx, token, guests_only=True)[0]
+            first = checkout.list_checkout_orders(tx, context, token, guests_only=True)[0]
         except NotFoundError:
             continue
         customer, _language = loading.load_guest_contact(tx, context, first.thread_id)

@@ -39,7 +39,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, email_status, loading
+from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
@@ -238,12 +238,15 @@ def _build_request_fields(draft: SellerOrderDraft) -> dict[str, object]:
     return {name: value for name, value in fields.items() if value}
 
 
-def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:
-    """Return the orders of the checkout that an access token unlocks. Raises NotFoundError.
+def list_checkout_orders(
+    tx: Transaction, context: NodeContext, access_token: str, *, guests_only: bool = False
+) -> list[OrderRow]:
+    """Return the orders that a checkout's own or emailed access token unlocks. Raises NotFoundError.
 
     With *guests_only*, the orders of this node's member and of companies are never returned.
     """
     rows = tx.table(OrderTable).list_by_cart(hash_access_token(access_token))
+    rows = rows or emailed_tokens.list_orders(tx, context, access_token)
     if not rows or (
         guests_only
         and (rows[0].side != GUEST_SIDE or guest_hooks.find_business_checkout.run_until_result(tx, rows[0].cart_id))
@@ -252,9 +255,11 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
     return rows
 
 
-def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, guests_only: bool = False) -> OrderRow:
+def get_checkout_order(
+    tx: Transaction, context: NodeContext, access_token: str, thread_id: str, *, guests_only: bool = False
+) -> OrderRow:
     """Return one order, by hex ID, of the checkout that the access token unlocks. Raises NotFoundError."""
-    for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
+    for row in list_checkout_orders(tx, context, access_token, guests_only=guests_only):
         if row.thread_id.hex() == thread_id:
             return row
     raise NotFoundError("Order not found.")
@@ -266,7 +271,7 @@ def build_checkout_views(
     """Return the buyer's view of the orders in the checkout that an access token unlocks. Raises NotFoundError."""
     mailbox = MessageBox(tx, context)
     views = []
-    for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
+    for row in list_checkout_orders(tx, context, access_token, guests_only=guests_only):
         order = order_operations.load_order(tx, row.thread_id)
         limit = tx.table(OrderTable).get_price_limit(row.thread_id)
         has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
@@ -287,7 +292,7 @@ def build_checkout_views(
 
 def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> StorefrontReferral | None:
     """Return the first storefront through which any order of a checkout came. Raises NotFoundError."""
-    for row in list_checkout_orders(tx, access_token):
+    for row in list_checkout_orders(tx, context, access_token):
         order = order_operations.load_order(tx, row.thread_id)
         if referrer := (order.request or {}).get("referrer"):
             return StorefrontReferral(referrer["member"], referrer["storefront"])
@@ -296,7 +301,7 @@ def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> S
 
 def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether the buyer has chosen to pay any order of a checkout in advance. Raises NotFoundError."""
-    for row in list_checkout_orders(tx, access_token):
+    for row in list_checkout_orders(tx, context, access_token):
         kinds: list[str | None] = [get_payment_kind(order_operations.load_order(tx, row.thread_id))]
         if (
             pending := tx.table(OrderTable).get_price_limit(row.thread_id)
@@ -310,7 +315,7 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
 
 def is_link_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether any order of a checkout awaits a payment link. Raises NotFoundError."""
-    rows = list_checkout_orders(tx, access_token)
+    rows = list_checkout_orders(tx, context, access_token)
     return any(get_link_request(order_operations.load_order(tx, row.thread_id)) for row in rows)
 
 
@@ -330,7 +335,7 @@ def submit_buyer_event(
     To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
     unseen. For a company, what can raise the price needs a signed-in *user_id* who may accept it. Raises NodeError.
     """
-    row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
+    row = get_checkout_order(tx, context, access_token, thread_id, guests_only=guests_only)
     mailbox = MessageBox(tx, context)
     if kind in COMMITTING_EVENTS and (purchase := guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id)):
         if user_id is None:
@@ -372,7 +377,7 @@ def _check_turn(order: OrderState) -> None:
 def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -> None:
     """Erase the guest checkout that an access token unlocks. Raises NotFoundError or InvalidInputError."""
     mailbox = MessageBox(tx, context)
-    erase_checkout(mailbox, list_checkout_orders(tx, access_token))
+    erase_checkout(mailbox, list_checkout_orders(tx, context, access_token))
 
 
 def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:

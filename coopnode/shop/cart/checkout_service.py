@@ -22,6 +22,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -165,7 +166,7 @@ class CheckoutService:
         async with quota:
             is_placed = await self._node.run_action(place)
         if is_placed:
-            await _wait_while(self._node, lambda tx: _is_response_expected(tx, access_token))
+            await _wait_while(self._node, lambda tx: _is_response_expected(tx, self._node.context, access_token))
 
 
 async def wait_for_payment_links(node: NodeRuntime, access_token: str) -> None:
@@ -181,10 +182,12 @@ async def _wait_while(node: NodeRuntime, is_expected: Callable[[Transaction], bo
         await asyncio.sleep(POLL_INTERVAL_S)
 
 
-def _is_response_expected(tx: Transaction, access_token: str) -> bool:
+def _is_response_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether a checkout still awaits a response from a seller who is not known to be offline."""
     thread_ids = [
-        order.thread_id for order in checkout.list_checkout_orders(tx, access_token) if order.status in AWAITING_SELLER
+        order.thread_id
+        for order in checkout.list_checkout_orders(tx, context, access_token)
+        if order.status in AWAITING_SELLER
     ]
     return any(
         not any(message.attempts for message in tx.messages.list_unacknowledged(thread_id)) for thread_id in thread_ids

@@ -18,8 +18,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.buyers.guests import email_consent, email_limits
-from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLinkPurpose
+from coopnode.shop.buyers.guests import email_limits
+from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.shop.buyers.guests.email_limits import EmailTopic
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.invoices.emails import BILLING_EVENTS, iter_attachments
@@ -37,6 +37,7 @@ from coopnode.shop.notifications.content import EmailSection, render_text
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, NotificationRow
 from coopnode.shop.orders import descriptions as order_descriptions
+from coopnode.shop.orders import emailed_tokens
 from coopnode.shop.orders import loading as order_loading
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders.email_status import has_unapplied_correction, is_stopped_by_site
@@ -114,11 +115,8 @@ def _build_guest_email(
     rows = [row for row in rows if not has_unapplied_correction(tx, context, load_order(tx, row.thread_id))]
     if not rows:
         return None
-    access_token = order_notifications.get_access_token(tx, context, checkout_id)
+    access_token = emailed_tokens.make_token(tx, context, rows[0])
     page_url = access_token and f"{url}/order/{access_token}"
-    if access_token and not is_verified:  # The address may be mistyped, and the token cannot be taken back.
-        subscription = email_consent.identify_subscription(context, checkout_id, customer.email)
-        page_url = url + email_consent.make_link_path(context, EmailLinkPurpose.ORDER, subscription)
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
     with i18n.use_locale(i18n.parse_locale(language)):
         if kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):

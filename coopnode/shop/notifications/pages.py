@@ -1,6 +1,6 @@
-"""The pages behind the links in emails to guests: open an order, confirm an address, or unsubscribe.
+"""The pages behind the links in emails to guests: confirm an address, or unsubscribe.
 
-They act only on POST, because mail scanners follow links. The code in the URL is the credential, so the origin is not
+Both act only on POST, because mail scanners follow links. The code in the URL is the credential, so the origin is not
 checked; mail providers unsubscribe from their own servers (RFC 8058).
 """
 
@@ -17,14 +17,11 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_consent import EmailLinkPurpose, EmailSubscription
-from coopnode.shop.buyers.guests.email_quotas import hash_address
 from coopnode.shop.moderation import reports
 from coopnode.shop.moderation.tables import ListingReportTable
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.orders import notifications as order_notifications
-from coopnode.shop.orders.email_status import has_unapplied_correction, report_to_sellers
-from coopnode.shop.orders.loading import load_guest_contact
-from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.email_status import report_to_sellers
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.site.hooks import find_subscription_page
 from coopnode.shop.site.redirects import see_other
@@ -44,10 +41,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return mark_no_store(await render_page(node, request, "shop/email_link.html", values))
 
     async def show_link(request: web.Request) -> web.Response:
-        """Redirect to an order, or ask whether to confirm or unsubscribe."""
+        """Ask whether to confirm or unsubscribe."""
         purpose, subscription = read_link(request)
-        if purpose is EmailLinkPurpose.ORDER:
-            return mark_no_store(see_other(await node.read(_get_order_path, node.context, subscription)))
         if purpose is EmailLinkPurpose.CONFIRM:
             await node.read(_get_private_path, node.context, subscription)
         elif await node.read(_is_unconfirmed_checkout, subscription):
@@ -65,7 +60,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             await node.run_action(lambda tx: _unsubscribe(tx, node.context, subscription, request.match_info["code"]))
         return await render(request, "unsubscribed")
 
-    yield web.get("/email/{purpose:confirm|order|unsubscribe}/{code}", show_link)
+    yield web.get("/email/{purpose:confirm|unsubscribe}/{code}", show_link)
     yield web.post("/email/{purpose:confirm|unsubscribe}/{code}", follow_link)
 
 
@@ -94,17 +89,6 @@ def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscript
     path = _get_private_path(tx, context, subscription)
     email_consent.confirm_subscription(tx, subscription)
     return path
-
-
-def _get_order_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
-    """Return a checkout's path while any of its orders has the address, even if unsubscribed. Raises NotFoundError."""
-    token = order_notifications.get_access_token(tx, context, subscription.subscription_id)
-    for row in tx.table(OrderTable).list_by_cart(subscription.subscription_id):
-        customer, _language = load_guest_contact(tx, context, row.thread_id)
-        has_address = hash_address(context, customer.email) == subscription.address_key
-        if token and has_address and not has_unapplied_correction(tx, context, load_order(tx, row.thread_id)):
-            return f"/order/{token}"
-    raise NotFoundError("This link is invalid or has expired.")
 
 
 def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:

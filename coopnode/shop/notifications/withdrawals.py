@@ -16,8 +16,7 @@ from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications import guest_email
 from coopnode.shop.notifications.channels import OutgoingNotification
 from coopnode.shop.notifications.tables.notifications import NotificationRow
-from coopnode.shop.orders import loading
-from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders import emailed_tokens, loading
 from coopnode.shop.orders.tables.orders import OrderTable
 
 _NOT_A_NAME = re.compile(r"[\d/:@<>]|\.\w")
@@ -32,7 +31,7 @@ def build_link_email(
     if row is None:
         return None
     customer, tag = loading.load_guest_contact(tx, context, row.thread_id)
-    access_token = order_notifications.get_access_token(tx, context, row.cart_id)
+    access_token = emailed_tokens.make_token(tx, context, row)
     if not access_token or not customer.email:
         return None
     with i18n.use_locale(i18n.parse_locale(tag)):

@@ -86,7 +86,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
-            checkout_id = checkout.hash_access_token(access_token)
+            first = checkout.list_checkout_orders(tx, node.context, access_token)[0]
+            checkout_id = first.cart_id or b""
             purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
             unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
             return {
@@ -99,7 +100,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "page_path": f"/order/{access_token}",
                 "is_pending": any(map(_is_pending, orders)),
                 "just_paid": request.query.get("paid", ""),
-                "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE and purchase is None,
+                "is_guest": first.side == GUEST_SIDE and purchase is None,
                 "purchase": purchase,
                 "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
                 "is_in_account": tx.table(BuyerAccountTable).has_checkout(checkout_id),
@@ -150,7 +151,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             if error.code in set(RejectionReason):
                 message = order_descriptions.describe_rejection(RejectionReason(error.code))
             return await render_orders(request, access_token, message)
-        if (await node.read(checkout.list_checkout_orders, access_token))[0].side != GUEST_SIDE:
+        if (await node.read(checkout.list_checkout_orders, node.context, access_token))[0].side != GUEST_SIDE:
             await auth.record_action(request, "orders.post_buyer_event", audit.describe_target(form))
         response = mark_no_store(see_other(f"{request.path}#{form['order']}"))
         if form["action"] in (OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK):
@@ -192,7 +193,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction) -> bytes:
             return order_file.export_order_record(
-                tx, coop, checkout.get_checkout_order(tx, access_token, order).thread_id
+                tx, coop, checkout.get_checkout_order(tx, node.context, access_token, order).thread_id
             )
 
         return download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
@@ -226,7 +227,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return redirect
 
         def find_thread_id(tx: Transaction) -> bytes:
-            return checkout.get_checkout_order(tx, access_token, order).thread_id
+            return checkout.get_checkout_order(tx, node.context, access_token, order).thread_id
 
         return mark_private(await render_document(node, request, find_thread_id, f"/order/{access_token}#{order}"))
 
@@ -238,7 +239,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         Guest orders need only the access token. Orders placed by this node's member also need *permission*, and
         a company's need one of its users, so that the link is of no use to someone who has left.
         """
-        order_rows = await node.read(checkout.list_checkout_orders, access_token)
+        order_rows = await node.read(checkout.list_checkout_orders, node.context, access_token)
         if purchase := await node.read(guest_hooks.find_business_checkout.run_until_result, order_rows[0].cart_id):
             session = await buyer_auth.find_session(request)
             if session is None:

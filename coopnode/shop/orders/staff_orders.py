@@ -85,7 +85,7 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
     draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
     checkout.check_out(tx, context, access_token, [draft], customer, fields)
-    thread_id = checkout.list_checkout_orders(tx, access_token)[0].thread_id
+    thread_id = checkout.list_checkout_orders(tx, context, access_token)[0].thread_id
 
     def send(kind: OrderEventKind, **data: object) -> None:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)

@@ -18,7 +18,9 @@ async def respond_with_transfer_file(
     """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
 
     def build(tx: Transaction) -> str:
-        thread_ids = [row.thread_id for row in list_checkout_orders(tx, access_token, guests_only=guests_only)]
+        thread_ids = [
+            row.thread_id for row in list_checkout_orders(tx, node.context, access_token, guests_only=guests_only)
+        ]
         debtor = transfers.parse_party(account.account_holder, account.iban, account.bic)
         return transfers.build_transfer_file(tx, node.context, thread_ids, debtor, account.execution_date).xml
 

@@ -194,7 +194,8 @@ class _Scenario:
             self.env.net.run_operation(
                 "anna", checkout.check_out, access_token=token, drafts=[draft], customer=customer, destination=language
             )
-            rows = self.env.net["anna"].context.database.read(lambda tx: checkout.list_checkout_orders(tx, token))
+            context = self.env.net["anna"].context
+            rows = context.database.read(checkout.list_checkout_orders, context, token)
             order = rows[0].thread_id.hex()
         if has_method:
             self._call(RemovePaymentMethod, name="Pay")

@@ -418,7 +418,7 @@ async def test_old_disk_cannot_derive_the_link_to_a_later_order(shop: BackedUpSh
     assert (await shop.anna.node.execute(request)).id == order.id
     derived = derive_secret(shop.anna.context.keys, "staff order till 17")[:32]
     with pytest.raises(NotFoundError):
-        await shop.anna.node.read(checkout.list_checkout_orders, derived)
+        await shop.anna.node.read(checkout.list_checkout_orders, shop.anna.node.context, derived)
 
 
 async def test_thief_who_appends_to_the_owners_log_is_noticed_at_once(shop: BackedUpShop) -> None:

@@ -12,6 +12,7 @@ from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.invoices.rpc_schemas import GetInvoiceSettings, SetInvoiceSettings
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.shop.orders.tables.orders import OrderTable
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
@@ -28,7 +29,7 @@ def place_guest_order(tx: Transaction, context: NodeContext) -> str:
     """Place a guest order with this node's own member."""
     share = SellerOrderDraft(context.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
     checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
-    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex()
+    return tx.table(OrderTable).list_by_cart(checkout.hash_access_token(ORDER_TOKEN))[0].thread_id.hex()
 
 
 async def create_order(node: RunningNode) -> str:

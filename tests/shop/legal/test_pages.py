@@ -120,7 +120,9 @@ async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) ->
     assert (await shop.perform(rpc(ListOrders)))["orders"][0]["status"] == "accepted"
     (email,) = await take_emails(shop)
     link = find_path(email, "/order/")
-    assert (email["To"], link) == (GIL["email"], f"{order_path}/{order['id']}/withdraw")
+    assert email["To"] == GIL["email"]
+    assert link.endswith(f"/{order['id']}/withdraw")
+    assert order_path not in link, "the address may be mistyped"
     assert 429 in [(await stranger.post(path, lookup)).status for _ in range(20)]
     assert len(await take_emails(shop)) == 1
 

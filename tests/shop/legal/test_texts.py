@@ -60,13 +60,16 @@ def order_as_guest(market: OrderEnvironment) -> str:
     draft = SellerOrderDraft(market.net["anna"].member_id, (("flour", 10),), PriceLimit(2_500, "EUR"))
     market.net.run_operation("bert", checkout.check_out, TOKEN, [draft], CUSTOMER | {"email": EMAIL}, {})
     market.post.deliver_all()
-    return market.net["bert"].context.database.read(checkout.list_checkout_orders, TOKEN)[0].thread_id.hex()
+    context = market.net["bert"].context
+    return context.database.read(checkout.list_checkout_orders, context, TOKEN)[0].thread_id.hex()
 
 
 def withdraw(market: OrderEnvironment, name: str = "Clara Muster", lines: Any = None) -> None:
     def submit(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
-        withdrawals.submit_withdrawal(mailbox, checkout.list_checkout_orders(tx, TOKEN)[0], name, EMAIL, lines)
+        withdrawals.submit_withdrawal(
+            mailbox, checkout.list_checkout_orders(tx, mailbox.context, TOKEN)[0], name, EMAIL, lines
+        )
 
     market.post.execute("bert", submit)
 

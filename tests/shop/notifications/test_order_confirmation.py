@@ -60,7 +60,8 @@ async def test_unconfirmed_address_gets_email_without_the_guests_text(coop: Loca
     assert "Total: €3.20" in text
     assert "The seller has not confirmed this order yet.\n6 × Peeled tomatoes" in text
     assert "evil.example" not in text
-    assert (await guest.get(find_path(email, "/email/order/"))).headers["Location"] == path
+    assert path not in text
+    assert "Your 2 orders" in (await guest.page(find_path(email, "/order/"))).text
     await seller_action(shop, "cancel", reason="The mill is flooded.")
     (email,) = await take_emails(shop)
     assert email["Subject"].endswith("was canceled.")

@@ -178,9 +178,14 @@ def get_email_status(market: OrderEnvironment, order: str) -> str:
     return str(view.email_status.code)
 
 
-async def follow_order_link(node: RunningNode, email: EmailMessage) -> str | None:
-    response = await node.get(find_path(email, "/email/order/"))
-    return None if response.status == 404 else str(response.headers["Location"])
+async def can_open_order(node: RunningNode, email: EmailMessage) -> bool:
+    path = find_path(email, "/order/")
+    page = await node.get(path)
+    api = await node.get(path.replace("/order/", "/api/v1/orders/"))
+    assert "28-signs" not in page.text + api.text, "the checkout's own token cannot be revoked"
+    assert (page.status, api.status) in ((200, 200), (404, 404))
+    assert (await node.get(path[:-8] + 8 * "A")).status == 404
+    return page.status == 200
 
 
 def list_stand_in_quotas(market: OrderEnvironment, order: str) -> list[EmailPurpose | None]:
@@ -203,17 +208,17 @@ async def test_correction_cuts_off_a_mistyped_address(
         await run_due_jobs(node.node.jobs)
         (mistyped,) = (email for email in smtp.received if email["To"] == "dora@example.org")
         assert "28-signs" not in get_text(mistyped)
-        assert await follow_order_link(node, mistyped) == "/order/28-signs"
+        assert await can_open_order(node, mistyped)
         smtp.received.clear()
         market.post.execute("anna", rpc(CorrectCustomer), order=order, customer={"email": "nora@example.org"})
         market.send_event("anna", order, "comment", text="Hello")
         for _ in range(2):  # The update waits for the confirmation.
             market.net.clock.tick(minutes=1)
             await run_due_jobs(node.node.jobs)
-        assert await follow_order_link(node, mistyped) is None
+        assert not await can_open_order(node, mistyped)
         assert get_email_status(market, order) == status
-        links = {(email["To"], await follow_order_link(node, email)) for email in smtp.received}
-    assert links == ({("nora@example.org", "/order/28-signs")} if status == "sent" else set())
+        links = {(email["To"], await can_open_order(node, email)) for email in smtp.received}
+    assert links == ({("nora@example.org", True)} if status == "sent" else set())
 
 
 @pytest.mark.parametrize("sender", ["anna", "bert"])
@@ -276,7 +281,7 @@ async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnv
         assert get_email_status(market, order) == "sent", "a GET by a link scanner stops nothing"
         assert (await node.request("POST", stop_path, data={"List-Unsubscribe": "One-Click"})).status == 200
         await wait_until(lambda: get_email_status(market, order) == "stopped")
-        assert await follow_order_link(node, update) == "/order/28-signs"
+        assert await can_open_order(node, update)
         market.send_event("anna", order, "cancel")
         await run_due_jobs(node.node.jobs)
     assert len(smtp.received) == 2

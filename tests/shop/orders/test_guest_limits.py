@@ -51,7 +51,7 @@ def order_as_guest(
         host,
         lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}, verified_email=signed_in),
     )
-    return context.database.read(checkout.list_checkout_orders, token)[0].thread_id.hex()
+    return context.database.read(checkout.list_checkout_orders, context, token)[0].thread_id.hex()
 
 
 def pass_days(env: OrderEnvironment, days: float) -> None:

@@ -47,7 +47,7 @@ def accept(shop: OrderEnvironment, offer: SellerOffer, token: str, seat: int = 0
     customer = CUSTOMER | {"email": "clara@example.org"}
     context.database.write(lambda tx: checkout.check_out(tx, context, token, [draft], customer, {}, seat=seat))
     shop.post.deliver_all()
-    (row,) = context.database.read(lambda tx: checkout.list_checkout_orders(tx, token))
+    (row,) = context.database.read(lambda tx: checkout.list_checkout_orders(tx, context, token))
     return shop.view_order("anna", row.thread_id.hex())
 
 

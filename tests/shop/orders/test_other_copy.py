@@ -298,7 +298,7 @@ def test_guest_keeps_the_link_to_an_order_with_another_seller(
     assert len(merge(market, "lost").orders) == 1
     assert merge(market, "lost").orders == []
     meet_peers(market)
-    (row,) = net["anna"].context.database.read(checkout.list_checkout_orders, "the guest's token")
+    (row,) = net["anna"].context.database.read(checkout.list_checkout_orders, net["anna"].context, "the guest's token")
     assert row.status == "accepted"
 
 
@@ -316,7 +316,7 @@ def test_link_that_either_copy_has_revoked_stays_revoked(market: OrderEnvironmen
         boot_image(market)
     merge(market, "image" if is_erased_here else "lost")
     with pytest.raises(NotFoundError):
-        net["anna"].context.database.read(checkout.list_checkout_orders, token)
+        net["anna"].context.database.read(checkout.list_checkout_orders, net["anna"].context, token)
 
 
 def test_payment_details_that_only_the_other_copy_has_are_missed_and_then_added(market: OrderEnvironment) -> None:

@@ -47,7 +47,7 @@ def buy(
     draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("flour", quantity),), limit, payment_method=method)
     customer = CUSTOMER | ({"email": email} if email else {"phone": "041 123 45 67"})
     env.post.execute(site, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
-    rows = context.database.read(checkout.list_checkout_orders, token)
+    rows = context.database.read(checkout.list_checkout_orders, context, token)
     return rows[0].thread_id.hex(), context.database.read(
         lambda tx: render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
     )

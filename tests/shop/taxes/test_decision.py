@@ -81,7 +81,7 @@ def order_cart(
     }
     site.write(check_out, site, token, [SellerOrderDraft(seller, tuple(items.items()), limit)], customer, {})
     env.post.deliver_all()
-    thread_id = site.write(list_checkout_orders, token)[0].thread_id
+    thread_id = site.write(list_checkout_orders, site, token)[0].thread_id
     assert env.send_event("anna", thread_id.hex(), "accept")["total"]["minor"] == part.total.total_minor
     return site.write(lambda tx: load_order(tx, thread_id))
 

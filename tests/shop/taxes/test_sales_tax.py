@@ -283,7 +283,7 @@ def test_neighbor_charges_the_tax_while_the_seller_is_off(texas: OrderEnvironmen
         check_out, site, "token", [SellerOrderDraft(texas.net["anna"].member_id, (("drill", 1),), limit)], customer, {}
     )
     texas.net.clock.tick(12 * 60)
-    [row] = site.write(list_checkout_orders, "token")
+    [row] = site.write(list_checkout_orders, site, "token")
     assert row.status == "requested"
     texas.post.deliver_all()
     order = texas.view_order("anna", row.thread_id.hex())

@@ -33,8 +33,6 @@ class EmailLinkPurpose(StrEnum):
     """What a link in an email permits. The values are URL path segments."""
 
     CONFIRM = "confirm"
-    ORDER = "order"
-    """Leads to the order page until the address is corrected."""
     UNSUBSCRIBE = "unsubscribe"
     """Mail providers follow this link, so it gives no access to the order or room."""
 

@@ -45,7 +45,7 @@ def _create_order_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         for token in access_tokens:
             with suppress(NotFoundError):  # erased or expired
                 orders = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
-                placed_at_ms = checkout.list_checkout_orders(tx, token)[0].created_at_ms
+                placed_at_ms = checkout.list_checkout_orders(tx, node.context, token)[0].created_at_ms
                 checkouts.append({"path": f"/order/{token}", "placed_at_ms": placed_at_ms, "orders": orders})
         return checkouts
 

@@ -137,7 +137,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def find_order(request: web.Request) -> OrderRow:
         access_token = request.match_info["access_token"]
         order = request.match_info["order"]
-        return await node.read(lambda tx: checkout.get_checkout_order(tx, access_token, order, guests_only=True))
+        return await node.read(
+            lambda tx: checkout.get_checkout_order(tx, node.context, access_token, order, guests_only=True)
+        )
 
     yield web.get("/withdraw", redirect)
     yield web.get(PATH, show_orders)
