@@ -10,12 +10,15 @@ def add_listing(shop: ShopProcess, sku: str) -> None:
     shop.rpc("stock.add", sku=sku, listing={"title": f"Article {sku} of {shop.home.name}"}, quantity_milli=1_000)
 
 
-def assert_no_misbehavior(shops: list[ShopProcess]) -> None:
-    """Assert that no node has rejected a peer's data or detected equivocation."""
+def assert_no_misbehavior(shops: list[ShopProcess], *, were_cut_off: bool = False) -> None:
+    """Assert that no node has rejected a peer's data or detected equivocation.
+
+    Timeouts are counted with the rejections. They are allowed only if the test has cut or stalled connections.
+    """
+    allowed = {RejectionReason.TIMED_OUT.value} if were_cut_off else set()
     for shop in shops:
         status = shop.rpc("status")
-        # A connection that a partition silences for long enough times out, which is counted with the rejections.
-        reasons = status["rejected_items"].keys() - {RejectionReason.TIMED_OUT.value}
+        reasons = status["rejected_items"].keys() - allowed
         assert (reasons, status["equivocations"]) == (set(), 0), (shop.home.name, reasons)
 
 

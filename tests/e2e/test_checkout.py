@@ -5,12 +5,10 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 import pytest
 from playwright.async_api import Browser, expect
-from playwright.async_api import Error as BrowserError
 
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.orders import wait_for_relays
@@ -105,13 +103,15 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
         order=order_id,
         billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
     )
-    tomatoes = page.get_by_role("region", name="corner")
     async with asyncio.timeout(60):
-        while not await tomatoes.get_by_role(
-            "link", name="Invoice"
-        ).count():  # The invoice message is still in transit.
-            with suppress(BrowserError):  # The page also refreshes itself, which aborts a reload.
-                await page.reload()
+        while "/invoice/" not in await (await page.request.get(page.url)).text():  # The message is still in transit.
+            await asyncio.sleep(0.1)
+    # The old tab may be refreshing itself, which would abort a reload.
+    status_url = page.url
+    page = await browser.new_page()
+    await page.goto(status_url)
+    tomatoes = page.get_by_role("region", name="corner")
+    await expect(tomatoes.get_by_role("link", name="Invoice").first).to_be_visible()
     await tomatoes.get_by_role("button", name="Mark as received").first.click()
     await tomatoes.get_by_role("button", name="Mark as received").click()
     await expect(tomatoes.get_by_text("You have received all items.")).to_be_visible()

@@ -165,7 +165,7 @@ def test_three_hosts_converge_after_packet_loss_and_partition(start_on_hosts: St
     wait_for_sync(shops)
     for shop in shops:
         wait_until(lambda shop=shop: count_search_results(shop, "meanwhile") == 3, "all listings")  # type: ignore[misc]
-    assert_no_misbehavior(shops)
+    assert_no_misbehavior(shops, were_cut_off=True)
 
 
 def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> None:

@@ -59,7 +59,7 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
             "all listings",
         )
     assert network.stalls > 0
-    assert_no_misbehavior(shops)
+    assert_no_misbehavior(shops, were_cut_off=True)
 
 
 def test_two_unreachable_nodes_sync_through_third(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:

@@ -29,6 +29,7 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
@@ -118,6 +119,8 @@ def generate_documents(directory: Path, order_count: int, seed: int = 23) -> Gen
     env = create_environment(directory)
     result = GeneratedSet()
     env.net.run_operation("anna", rpc(SetDiscount), name="Members", percent="7.5")
+    # Outside the EU, a seller has to say whether deposits are taxed. In Norway they are not.
+    env.net.run_operation("anna", rpc(SetTaxRate), destination="NO", percent="0", tax_class="deposit")
     for number in range(order_count):
         _Scenario(env, random.Random(f"{seed} {number}"), number, result).run()
     env.net.close()
@@ -130,7 +133,6 @@ class _Scenario:
     rng: random.Random
     number: int
     result: GeneratedSet
-    takes_deposits: bool = True
 
     def run(self) -> None:
         order = self._place_order()
@@ -167,7 +169,6 @@ class _Scenario:
     def _place_order(self) -> str:
         rng = self.rng
         seller = self.rng.choice(SELLERS)
-        self.takes_deposits = seller.get("country") != "NO"  # It would be asked whether they are taxed.
         currency = rng.choices(("EUR", "JPY", "CHF", "KWD"), (70, 20, 9, 1))[0]
         self._call(SetInvoiceSettings, **BASE_SETTINGS | seller)
         fee_minor = rng.choice((0, 490, 595, 1_203))
@@ -235,8 +236,6 @@ class _Scenario:
         if not is_untaxed and rng.random() < 0.04:
             listing = {name: value for name, value in listing.items() if name != "tax_bp"}
             listing |= {"tax_category": "E", "exemption_reason": "Exempt under § 4 UStG."}
-        if not self.takes_deposits:
-            listing.pop("deposit_minor", None)
         self._call(AddListing, sku=sku, listing=listing, quantity_milli=10**9)
         return sku, quantity
 

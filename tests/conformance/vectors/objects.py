@@ -690,7 +690,8 @@ def build_statement_vectors() -> list[Vector]:
             without = {name: item for name, item in fields.items() if name != field}
             expect = "ok" if (kind, field) in OPTIONAL_FIELDS else "wrong_shape"
             add_read(f"{kind} without {field}", "a field is missing", make_statement(kind, "anna", without), expect)
-            for i, (value, reason) in enumerate(FIELD_CASES[kind].get(field, ())):
+        for field, cases in FIELD_CASES[kind].items():
+            for i, (value, reason) in enumerate(cases):
                 data = make_statement(kind, "anna", {**fields, field: value})
                 summary = f"{field} is bad" if reason != "ok" else f"{field} is as much as allowed"
                 add_read(f"{kind}, {field}, {i}", summary, data, reason)

@@ -147,6 +147,14 @@ async def test_order_pages_render_in_every_state(market: OrderEnvironment, membe
         assert "overdue" in parse_page(await session.get(f"/admin/orders/{overdue['id']}")).text
 
 
+def list_submitted_buttons(html: str, target: str) -> list[dict[str, str]]:
+    """Return what each distinct button of the forms for *target* submits, or one empty submission."""
+    forms = "".join(re.findall(rf'method="post" action="{re.escape(target)}".*?</form>', html, re.DOTALL))
+    buttons = [button for button in re.findall("<button[^>]*>", forms) if "formaction" not in button]
+    fields = {tuple(re.findall(r'name="(\w+)"\s+value="([^"]*)"', button)) for button in buttons}
+    return [dict(pairs) for pairs in sorted(fields)] or [{}]
+
+
 async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironment) -> None:
     place_orders(market, [[], SHIPPED])
     async with serve_member(market.net) as node:
@@ -159,8 +167,9 @@ async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironmen
             html = "".join((await crawl(session, "/admin")).values())
             for target in sorted(set(re.findall(r'(?:method="post" |form)action="(/admin[^"#]*)', html))):
                 # Left out: forms with side effects, and those whose permission depends on their fields.
-                if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}(/close)?$", target):
-                    assert (await session.post_form(target)).status != 403, (role, target)
+                if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}$", target):
+                    for fields in list_submitted_buttons(html, target):
+                        assert (await session.post_form(target, None, **fields)).status != 403, (role, target, fields)
             assert ("Accept order</button>" in html) == (role in (Role.MANAGER, Role.FULFILLMENT))
             assert ("Mark as paid</button>" in html) == (role in (Role.MANAGER, Role.ACCOUNTANT))
 
