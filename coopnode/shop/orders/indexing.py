@@ -14,15 +14,19 @@ from coopnode.common.unicode import normalize_unicode
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
-from coopnode.shop.orders.tables.orders import OrderTable, SaleIndexRow
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, SaleIndexRow
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 BACKFILL_BATCH_SIZE = 300
 _DIAERESIS = "\N{COMBINING DIAERESIS}"
+_NEUTRAL_EVENTS = frozenset({OrderEventKind.ACCEPT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.COMPLETE})
+"""Frequent events of a seller that leave the day, place, goods and prices alone, unless they name lines."""
 _FULLY_INDEXED: WeakSet[NodeContext] = WeakSet()
 
 
@@ -65,6 +69,15 @@ def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDeta
         skus="\n".join(["", *(line.quoted["sku"].casefold() for line in order.lines), ""]),
         sold_lines=json.encode(list_sold_lines(order)).decode(),
     )
+
+
+def is_sale_index_current(order: OrderState, previous: OrderRow | None) -> bool:
+    """Return whether a sale's only event since *previous* was stored is one that cannot change its index."""
+    *earlier, latest = order.history
+    if previous is None or latest.kind not in _NEUTRAL_EVENTS or "lines" in latest.body:
+        return False
+    own_count = sum(event.side is OrderSide.SELLER for event in earlier)
+    return (previous.own_event_count, previous.notified_count) == (own_count, len(earlier) - own_count)
 
 
 def index_earlier_sales(tx: Transaction, context: NodeContext) -> None:

@@ -92,6 +92,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
             return {
                 "orders": orders,
+                "checkout_id": checkout_id,
                 "referral": get_referral(request, node.context)
                 or checkout.find_referral(tx, node.context, access_token),
                 "unavailable_lines": {order.id: _get_unavailable_lines(order) for order in orders},

@@ -16,7 +16,7 @@ from tests.support.order_environment import FLOUR
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, running_node
 
-MAX_ROUND_TRIPS = 180
+MAX_ROUND_TRIPS = 175
 SKUS = ("flour", "salt", "yeast")
 ORDERS = 10
 """psycopg prepares a statement on its sixth use, in a round trip of its own."""
