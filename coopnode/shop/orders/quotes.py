@@ -43,6 +43,7 @@ from coopnode.protocol.orders.totals import (
 )
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.customer_accounts import AGREED_PRICE
+from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, VatOptions, decide_tax
 
 PICKUP_METHOD_NAME = "pick-up"
 """The name of the pickup shipping method."""
@@ -260,9 +261,12 @@ def list_shipping_methods(
         return [NO_SHIPPING.copy()]
     profile = terms.get_profile()
     distance = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
+    published = terms.list_shipping_methods()
+    if any(method.minimum_minor or method.free_from_minor for method in published):
+        lines = [_apply_destination_rate(terms, request, line) for line in lines]
     methods = [
         _build_shipping_method(shipping_terms, fee_minor)
-        for shipping_terms in terms.list_shipping_methods()
+        for shipping_terms in published
         if shipping_terms.currency == currency
         and (fee_minor := compute_shipping_fee(shipping_terms, lines)) is not None
         and shipping_terms.can_ship_to(
@@ -271,6 +275,21 @@ def list_shipping_methods(
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
     return methods[: MAX_SHIPPING_METHODS - 1] + ([build_pickup_method(terms)] if terms.offers_pickup else [])
+
+
+def _apply_destination_rate(terms: SellerTerms, request: RequestBody, line: QuoteLine) -> QuoteLine:
+    """Return a line with the rate that a consumer pays at the destination, for comparing it with a threshold.
+
+    A tax-free sale keeps the listing's rate, because its prices, fees and thresholds all become net at that rate.
+    """
+    if not terms.tax_table.places:
+        return line
+    default_bp = terms.get_default_tax({}).get("tax_bp")
+    situation = TaxSituation(VatOptions(), terms.tax_table, request, is_shipped=True, default_bp=default_bp)
+    fields = decide_tax(situation, line, terms.get_listing(line["sku"]) or {})
+    if "tax_bp" not in fields or "tax_category" in fields:
+        return line
+    return omit_fields(line, *TAX_FIELDS) | fields
 
 
 def build_pickup_method(terms: SellerTerms) -> QuotedShipping:

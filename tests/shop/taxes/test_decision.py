@@ -103,6 +103,14 @@ def test_gross_threshold_counts_net_prices_with_their_tax(env: OrderEnvironment)
     assert order_cart(env, {"screw": 4_500}, "DE", "10115", "").shipping_method["fee_minor"] == 0  # 172.35 + 19 %
 
 
+@pytest.mark.parametrize(("country", "postcode", "fee_minor"), [("DE", "10115", 595), ("FR", "75001", 0)])
+def test_threshold_counts_the_destinations_tax(
+    env: OrderEnvironment, country: str, postcode: str, fee_minor: int
+) -> None:
+    order = order_cart(env, {"screw": 4_370}, country, postcode, "")  # 167.37 is 199.17 at 19 % and 200.84 at 20 %
+    assert order.shipping_method["fee_minor"] == fee_minor
+
+
 @pytest.mark.parametrize("seed", range(60))
 def test_approved_total_equals_the_order_and_its_invoices(env: OrderEnvironment, seed: int) -> None:
     rng = random.Random(seed)
