@@ -86,7 +86,7 @@ class FileReading:
         """Saved with the answers, but only the last one for each header."""
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
-        if "image_hashes" in columns and "tax_included" in columns and has_net_prices(country):
+        if is_own_export and (self.format_name == "ndjson" or "tax_included" in columns) and has_net_prices(country):
             rows = self._keep_gross_prices(rows)
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
 
@@ -95,12 +95,12 @@ class FileReading:
         for row in rows:
             if (
                 isinstance(row, models.ImportedListing)
-                and "price_minor" in row.listing
+                and row.listing.keys() >= {"title", "price_minor"}
                 and "tax_included" not in row.listing
             ):
                 row.listing["tax_included"] = True
                 doubt = Message(
-                    "Prices such as that of '{sku}' are read as including tax. If not, enter 'no' under tax_included.",
+                    "Prices such as that of '{sku}' are read as including tax. If not, set tax_included to false.",
                     sku=row.sku[:64],
                 )
                 self._context.report_doubt("gross", doubt)

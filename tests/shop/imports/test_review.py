@@ -10,6 +10,7 @@ import pytest
 from coopnode.node.storage.tables.inventory import InventoryTable
 from coopnode.shop.imports import plan, runner
 from coopnode.shop.imports.formats.readers.spreadsheet_worker import format_cell
+from coopnode.shop.imports.rpc_schemas import ExportInventory
 from coopnode.shop.imports.table_sources import UnknownColumnsError
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.shop.imports.sample_files import listings_by_sku, read_example, summarize_offers, write_file
@@ -328,3 +329,14 @@ def test_older_export_of_a_us_shop_keeps_its_gross_prices(shop: ImportingShop) -
     assert "read as including tax" in ask(shop, text)
     shop.import_text(text, confirm=True)
     assert [listing["tax_included"] for listing in shop.get_listings().values()] == [True, False]
+
+
+@pytest.mark.parametrize(("format_name", "basis"), [("ndjson", "including"), ("ubl", "excluding")])
+def test_us_shop_is_asked_about_an_export_with_unmarked_gross_prices(
+    shop: ImportingShop, tmp_path: Path, format_name: str, basis: str
+) -> None:
+    shop.import_text("sku,title,price\nA,Saw,10.00\n", confirm=True)
+    path = tmp_path / "export"
+    shop.execute(ExportInventory(str(path), format_name))
+    shop.context.config = dataclasses.replace(shop.context.config, country="US")
+    assert f"read as {basis} tax" in ask(shop, path.read_text())

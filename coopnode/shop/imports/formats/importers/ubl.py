@@ -6,6 +6,7 @@ whether an item is orderable, and ordered quantities are not stock.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from datetime import date
 from decimal import Decimal
@@ -33,6 +34,7 @@ _ITEM_PATHS = line_items.ItemPaths(
     attributes="AdditionalItemProperty",
     attribute_name="Name",
 )
+_OWN_CATALOG_ID = re.compile(r"[0-9a-f]{40}-\d{8}T\d{6}Z")
 _CUSTOM_LIST_ID = "ZZZ"
 """The `listID` that marks a custom product classification, whose code is the category path itself."""
 
@@ -54,7 +56,29 @@ def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[mo
         elif "Catalogue" in source.root and validity is None:
             validity = record.element
     records = source.iter_records(*_LINE_TAGS)
-    return models.parse_rows(records, lambda record: _parse_listing(record, catalog_action, validity, context))
+    rows = models.parse_rows(records, lambda record: _parse_listing(record, catalog_action, validity, context))
+    return _doubt_untaxed_prices(rows, context) if _is_own_export(source) else rows
+
+
+def _is_own_export(source: XmlSource) -> bool:
+    record = next(iter(source.iter_records("ID")), None)
+    return isinstance(record, XmlRecord) and bool(_OWN_CATALOG_ID.fullmatch(find_text(record.element)))
+
+
+def _doubt_untaxed_prices(rows: Iterator[models.RowResult], context: models.ReadContext) -> Iterator[models.RowResult]:
+    """Ask about prices without a rate: the export could not take the tax out of those that include it."""
+    for row in rows:
+        if (
+            isinstance(row, models.ImportedListing)
+            and "price_minor" in row.listing
+            and row.listing.keys().isdisjoint({"tax_bp", "tax_category"})
+        ):
+            doubt = Message(
+                "Prices such as that of '{sku}' are read as excluding tax. If they include it, export a CSV file.",
+                sku=row.sku[:64],
+            )
+            context.report_doubt("net", doubt)
+        yield row
 
 
 def _parse_listing(
