@@ -121,6 +121,7 @@ async def test_thirty_orders_a_shortage_and_a_moved_day(
     assert await list_told(farm, smtp, "2 × Eggs", "The hens are molting.") == list(EGG_BUYERS[5:])
 
     await open_tool(page, "Move to another day")
+    assert await page.get_by_label("Take no more orders for the old day").is_checked()
     await page.get_by_label("New day").fill(saturday)
     await page.get_by_label("Message to buyers").fill("The van has broken down.")
     await page.get_by_role("button", name="Move to another day").click()

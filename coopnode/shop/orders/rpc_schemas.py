@@ -326,6 +326,12 @@ class OrderQuery(Struct, kw_only=True):
     """A city, or the start of a postal code."""
     sku: str = ""
 
+    @property
+    def is_whole_day(self) -> bool:
+        """Whether it selects all open sales of one day, perhaps for one method."""
+        day = OrderQuery(date=self.date, method=self.method, status=self.status)
+        return bool(self.date) and self.status in ("all", "placed", "open") and self.to_request(OrderQuery) == day
+
     def to_request(self, request_type: type[_QueryT], **fields: object) -> _QueryT:
         """Return another request about the same orders."""
         return request_type(**{name: getattr(self, name) for name in OrderQuery.__struct_fields__} | fields)

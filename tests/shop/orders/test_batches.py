@@ -141,9 +141,9 @@ def test_commands_share_the_query(shop: OrderEnvironment, orders: list[str], tmp
     assert lines[:2] == ["Updated 1 order.", "Skipped 2027-00001: It is not picked up. Mark it as shipped instead."]
 
 
-def test_move_closes_the_old_day_on_request(shop: OrderEnvironment, orders: list[str]) -> None:
-    assert update(shop, "move", date=TUESDAY, new_date=SATURDAY) == [orders[0]]
-    assert update(shop, "move", date=FRIDAY, new_date=SATURDAY, close_old_day=True) == [orders[1]]
+def test_only_moving_a_whole_day_closes_it(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert update(shop, "move", orders=[orders[0]], new_date=SATURDAY) == [orders[0]]
+    assert update(shop, "move", date=FRIDAY, new_date=SATURDAY) == [orders[1]]
     assert list(run(shop, ListDeliveryDays)["schedules"][0]["closed"]) == [FRIDAY]
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
@@ -26,6 +27,7 @@ from coopnode.shop.orders.batches.lists import get_delivery_list, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkStep, UpdateOrders
 from coopnode.shop.orders.operations import find_order, select_sales
 from coopnode.shop.orders.rpc_schemas import OrderQuery
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.web_operations import PrintOrders
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -127,6 +129,7 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
             rows = select_sales(tx, admin.node.context, query, limit=MAX_BULK_ORDERS)
             return {
                 "step": step,
+                "closes_old_day": "close_old_day" in form if "confirmed" in form else _is_whole_day(tx, query, rows),
                 "has_text": step in schemas.STEPS_WITH_TEXT,
                 "sales": list(iter_orders(tx, rows)),
                 "get_member_name": catalog.get_member_name,
@@ -198,6 +201,17 @@ def _create_shortage_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _get_printout_path(form: Form) -> str:
     return f"{LIST_PATH}/{form['printout']}" if form.get("printout") in _PRINTOUTS else ""
+
+
+def _is_whole_day(tx: Transaction, query: OrderQuery, rows: Sequence[OrderRow]) -> bool:
+    """Return whether a day was selected, by the filter or by checking each of its several orders."""
+    if query.is_whole_day or len(rows) < 2:
+        return query.is_whole_day
+    table = tx.table(OrderTable)
+    sales = table.get_sale_index([row.thread_id for row in rows]).values()
+    selected = Counter((sale.day, sale.method) for sale in sales)
+    existing = {(group.date, group.method): group.order_count for group in table.count_open_by_day() if group.date}
+    return len({sale.day for sale in sales}) == 1 and selected.items() <= existing.items()
 
 
 def _read_selection(form: Form) -> dict[str, str]:

@@ -65,7 +65,7 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
         holidays = SellerTerms(tx, context, context.member_id).remaining_holidays
         if any(holiday.includes_day(new_date) for holiday in holidays):
             result.warning = i18n.Message("The new day is in your holiday. If that is a mistake, move them again.")
-    if new_date and request.close_old_day:
+    if request.closes_old_day:
         delivery_days.close_days(tx, context, {booking for moved in result.updated if (booking := bookings[moved.id])})
     return result
 

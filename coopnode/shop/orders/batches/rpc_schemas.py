@@ -184,13 +184,20 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
     """The day to move to, as YYYY-MM-DD."""
     restock: bool = True
     """Whether canceled goods go back on sale."""
-    close_old_day: bool = False
+    close_old_day: bool | None = None
     """After a move, take no more orders for the days and methods that the moved orders had."""
+
+    @property
+    def closes_old_day(self) -> bool:
+        """By default, moving a whole day closes it, and moving some of its orders does not."""
+        if self.action != BulkStep.MOVE:
+            return False
+        return self.is_whole_day if self.close_old_day is None else self.close_old_day
 
     def list_permissions(self) -> list[Permission]:
         """Return what the same step needs on a single order, and what closing a day needs."""
         permissions = _STEP_PERMISSIONS.get(self.action, [self.permission])
-        return [*permissions, Permission.SETTINGS_WRITE] if self.close_old_day else permissions
+        return [*permissions, Permission.SETTINGS_WRITE] if self.closes_old_day else permissions
 
 
 class ReportShortage(RpcRequest[BulkResult], OrderQuery, tag="order.shortage", kw_only=True):

@@ -200,7 +200,11 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
 @click.option("--no-restock", is_flag=True, help="For cancel: do not put the goods back on sale.")
-@click.option("--close-old-day", is_flag=True, help="For move: take no more orders for the old day.")
+@click.option(
+    "--close-old-day/--keep-old-day",
+    default=None,
+    help="For move: take no more orders for the old day. Default: if you move a whole --date.",
+)
 @click.option("--text", default="", help="For comment, move, cancel and remind: the message to the buyers.")
 @_yes_option
 @_query_options
@@ -210,7 +214,7 @@ def update_orders(
     *,
     step: str,
     new_date: str,
-    close_old_day: bool,
+    close_old_day: bool | None,
     no_restock: bool,
     text: str,
     yes: bool,
@@ -232,6 +236,8 @@ def update_orders(
     query = _parse_query(
         criteria, "all" if criteria["orders"] or criteria["payment"] or criteria["needs_action"] else "open"
     )
+    if close_old_day is None:
+        close_old_day = query.is_whole_day
     if not yes and not query.orders:
         matches = state.execute(query.to_request(ListOrders, limit=schemas.MAX_BULK_ORDERS + 1))
         click.confirm(f"Apply '{step}' to {output.pluralize(matches.total, 'order')} (--yes)?", abort=True, err=True)
