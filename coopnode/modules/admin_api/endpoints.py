@@ -33,6 +33,7 @@ from coopnode.node.inventory.rpc_schemas import (
 from coopnode.node.server.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
 from coopnode.shop.imports.rpc_schemas import CommitImport, UndoImport
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, IssueInvoice
+from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.schemas import OrderPaymentSchema
@@ -171,6 +172,26 @@ UNDO_IMPORT = _declare(
 LIST_ORDERS = _declare(
     "list_orders", "GET /orders", [ListOrders],
     "List your sales.", schemas.AdminOrderPage, schemas.AdminOrderListRequest,
+)
+LIST_ORDER_DAYS = _declare(
+    "list_order_days", "GET /order-days", [batches.ListOrderDays],
+    "Count your open orders by day and shipping method.", batches.OrderDayList,
+)
+GET_PICK_LIST = _declare(
+    "get_pick_list", "GET /pick-list", [batches.GetPickList],
+    "Sum the goods that accepted orders still need.", batches.PickList, schemas.OrderCriteria,
+)
+GET_DELIVERY_LIST = _declare(
+    "get_delivery_list", "GET /delivery-list", [batches.GetDeliveryList],
+    "Get the driver's list.", batches.DeliveryList, schemas.OrderCriteria,
+)
+UPDATE_ORDERS = _declare(
+    "update_orders", "POST /order-actions", [ListOrders],
+    "Take a step on many orders. It needs the same scope as on one.", schemas.BulkActionResult, schemas.BulkActionInput,
+)
+REPORT_SHORTAGE = _declare(
+    "report_shortage", "POST /shortages", [batches.ReportShortage(available=0), ListOrders],
+    "Serve the earliest orders, cancel the rest and tell the buyers.", schemas.BulkActionResult, schemas.ShortageInput,
 )
 GET_ORDER = _declare(
     "get_order", "GET /orders/{order}", [GetOrder],

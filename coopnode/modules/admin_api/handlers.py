@@ -47,7 +47,8 @@ from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.batches import rpc_schemas as batches
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
@@ -266,13 +267,55 @@ def _check_quantity(quantity: Quantity) -> Decimal:
 # Orders
 
 
+def _build_order_query(criteria: schemas.OrderCriteria) -> OrderQuery:
+    fields = {name: getattr(criteria, name) for name in schemas.OrderCriteria.__struct_fields__ if name != "q"}
+    return OrderQuery(query=criteria.q.strip(), **fields)
+
+
+def _update_orders(call: ApiCall, body: schemas.BulkActionInput) -> schemas.BulkActionResult:
+    query = _build_order_query(body)
+    if not body.orders and query == _build_order_query(schemas.OrderCriteria()):
+        raise InvalidInputError("'{name}' is required.", name="orders")
+    request = query.to_request(
+        batches.UpdateOrders,
+        orders=tuple(find_sale(call.tx, order).thread_id.hex() for order in body.orders or ()),
+        action=body.action,
+        text=body.text,
+        new_date=body.new_date,
+        close_old_day=body.close_old_day,
+        restock=body.restock,
+    )
+    return _describe_bulk_result(call.execute(request))
+
+
+def _report_shortage(call: ApiCall, body: schemas.ShortageInput) -> schemas.BulkActionResult:
+    request = _build_order_query(body).to_request(
+        batches.ReportShortage, available=body.available, text=body.text, keep_selling=body.keep_selling
+    )
+    return _describe_bulk_result(call.execute(request))
+
+
+def _describe_bulk_result(result: batches.BulkResult) -> schemas.BulkActionResult:
+    """Leave out the buyers, because a response that is kept for an idempotency key would outlive their erasure."""
+
+    def describe(orders: list[batches.BulkOrder]) -> list[schemas.BulkActionOrder]:
+        return [schemas.BulkActionOrder(id=row.id, number=row.number, reason=str(row.reason or "")) for row in orders]
+
+    return schemas.BulkActionResult(
+        updated=describe(result.updated),
+        skipped=describe(result.skipped),
+        untold=describe(result.untold),
+        warning=str(result.warning or ""),
+    )
+
+
 def _list_orders(call: ApiCall, query: schemas.AdminOrderListRequest) -> schemas.AdminOrderPage:
     tx = call.tx
     context = call.context
     order_filter = order_operations.build_order_filter(
         tx,
         CatalogReader(tx, context),
-        ListOrders(status=query.status, query=query.q, customer=query.customer),
+        _build_order_query(query),
         context.env.now_ms(),
     )
     start = query.updated_since_ms, b""
@@ -406,6 +449,15 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.IMPORT_PRODUCTS: _import_products,
     endpoints.UNDO_IMPORT: _undo_import,
     endpoints.LIST_ORDERS: _list_orders,
+    endpoints.LIST_ORDER_DAYS: lambda call, _: call.execute(batches.ListOrderDays()),
+    endpoints.GET_PICK_LIST: lambda call, query: call.execute(
+        _build_order_query(query).to_request(batches.GetPickList)
+    ),
+    endpoints.GET_DELIVERY_LIST: lambda call, query: call.execute(
+        _build_order_query(query).to_request(batches.GetDeliveryList)
+    ),
+    endpoints.UPDATE_ORDERS: _update_orders,
+    endpoints.REPORT_SHORTAGE: _report_shortage,
     endpoints.GET_ORDER: get_order,
     endpoints.CREATE_ORDER: _create_order,
     endpoints.CORRECT_CUSTOMER: _correct_customer,

@@ -19,6 +19,7 @@ from coopnode.common.schemas import (
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.rpc_schemas import CountTimeMs, StatedReason, StockNote
 from coopnode.protocol.decimals import Quantity
+from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkStep
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
 from coopnode.shop.orders.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
 from coopnode.shop.webhooks.schemas import AdminOrder
@@ -26,6 +27,10 @@ from coopnode.shop.webhooks.schemas import AdminOrder
 MAX_STOCK_CHANGES = 1_000
 _MAX_INTEGER = 2**53
 Natural = Annotated[int, Meta(ge=0, le=_MAX_INTEGER)]
+_PAGE_SIZE = 25
+_Limit = Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of results.")]
+_Cursor = Annotated[str, Meta(max_length=500, description="`next_cursor` of the previous page.")]
+_Criterion = Annotated[str, Meta(max_length=254)]
 _QuantityInput = Annotated[int | Decimal, describe_field('Units of sale, with up to three decimals: 2 or "0.35".')]
 _Text = Annotated[str, describe_field("A message to the customer.")]
 _DocumentKind = Literal["invoice", "credit_note"]
@@ -41,8 +46,8 @@ class AdminInput(ApiRequest, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 class CursorRequest(ApiRequest, frozen=True, kw_only=True):
     """Pagination parameters."""
 
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of results.")] = 25
-    cursor: Annotated[str, Meta(max_length=500, description="`next_cursor` of the previous page.")] = ""
+    limit: _Limit = _PAGE_SIZE
+    cursor: _Cursor = ""
 
 
 class CursorPage(ApiResponse, frozen=True, kw_only=True):
@@ -237,18 +242,86 @@ class UndoneImport(ApiResponse, frozen=True, kw_only=True):
 # Orders
 
 
-class AdminOrderListRequest(CursorRequest, frozen=True, kw_only=True):
-    """Filters for orders."""
+class OrderCriteria(ApiRequest, frozen=True, kw_only=True):
+    """Filters for orders. All that are given must match."""
 
     status: Annotated[
-        Literal["placed", "open", "closed", "quotes", "all", "unpaid", "partly_paid", "overdue", "paid", "refund_due"],
+        Literal[
+            "placed",
+            "open",
+            "closed",
+            "quotes",
+            "all",
+            "ordered",
+            "accepted",
+            "shipped",
+            "unpaid",
+            "partly_paid",
+            "overdue",
+            "paid",
+            "refund_due",
+        ],
         describe_field("placed: all but quotes. open: ordered, accepted or shipped."),
     ] = "placed"
-    updated_since_ms: Annotated[Natural, describe_field("Only orders changed at or after this time.")] = 0
+    payment: Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due"] = ""
     q: Annotated[
         str, Meta(max_length=MAX_QUERY_CHARS, description="Part of the number, a title or the customer's name.")
     ] = ""
-    customer: Annotated[str, Meta(max_length=254, description="Only the orders of the customer with this `id`.")] = ""
+    customer: Annotated[_Criterion, describe_field("Only the orders of the customer with this `id`.")] = ""
+    date: Annotated[_Criterion, describe_field("The delivery or pickup day as YYYY-MM-DD.")] = ""
+    method: Annotated[_Criterion, describe_field("The name of a shipping method, or pick-up.")] = ""
+    place: Annotated[_Criterion, describe_field("A city, or the start of a postal code.")] = ""
+    sku: _Criterion = ""
+
+
+class AdminOrderListRequest(OrderCriteria, frozen=True, kw_only=True):
+    """Filters and pagination for orders."""
+
+    updated_since_ms: Annotated[Natural, describe_field("Only orders changed at or after this time.")] = 0
+    limit: _Limit = _PAGE_SIZE
+    cursor: _Cursor = ""
+
+
+class BulkActionInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A step for the orders that match. At least one filter or `orders` is required."""
+
+    action: BulkStep
+    orders: (
+        Annotated[tuple[str, ...], Meta(min_length=1, max_length=MAX_BULK_ORDERS, description="Order IDs or numbers.")]
+        | None
+    ) = None
+    text: _Text = ""
+    new_date: Annotated[str, describe_field("For move: the new day as YYYY-MM-DD.")] = ""
+    close_old_day: Annotated[
+        bool | None, describe_field("For move; needs settings:write. Default: true if a whole `date` moves.")
+    ] = None
+    restock: Annotated[bool, describe_field("For cancel: whether the goods go back on sale.")] = True
+
+
+class ShortageInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """How much there is of a product for the orders that match."""
+
+    sku: Sku
+    available: _QuantityInput
+    text: _Text = ""
+    keep_selling: Annotated[bool, describe_field("Leave the stock as it is.")] = False
+
+
+class BulkActionOrder(ApiResponse, frozen=True, kw_only=True):
+    """An order in the result of a bulk action."""
+
+    id: str
+    number: str
+    reason: Annotated[str, describe_field("Why it was skipped, or why its buyer was not told.")]
+
+
+class BulkActionResult(ApiResponse, frozen=True, kw_only=True):
+    """What a bulk action has done."""
+
+    updated: list[BulkActionOrder]
+    skipped: list[BulkActionOrder]
+    untold: Annotated[list[BulkActionOrder], describe_field("Updated orders whose buyers get no email about it.")]
+    warning: str
 
 
 class AdminOrderPage(CursorPage, frozen=True, kw_only=True):

@@ -204,3 +204,19 @@ async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(ma
         await shop.json(f"POST /orders/{order}/accept", {})
         await shop.json("POST /imports/undo")
         assert int((await get_quantities(shop))["flour"]) == int(before["flour"]) - 3
+
+
+async def test_one_query_selects_orders_for_lists_and_bulk_actions(market: OrderEnvironment) -> None:
+    flour = market.buy(("flour", 3))
+    salt = market.buy(("salt", 1))
+    async with serve_shop(market) as shop:
+        for mistake in ({}, {"orders": [], "status": "open"}, {"day": "2030-01-01", "status": "open"}):
+            assert (await shop.call("POST /order-actions", {"action": "accept", **mistake})).status == 400
+        await shop.json("POST /order-actions", {"action": "accept", "sku": "flour"})
+        await shop.json("POST /shortages", {"sku": "flour", "available": 2})
+        assert [item["quantity"] for item in (await shop.json("GET /pick-list?sku=flour"))["items"]] == [2]
+        assert await read_all_pages(shop, "orders", "date=2030-01-01") == []
+        assert [order["id"] for order in await read_all_pages(shop, "orders", "sku=salt")] == [salt]
+        result = await shop.json("POST /order-actions", {"action": "ship", "orders": [flour, salt]})
+    assert [order["id"] for order in result["updated"]] == [flour]
+    assert [(order["id"], order["reason"]) for order in result["skipped"]] == [(salt, "Accept it first.")]
