@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Annotated, Any, Generic, Literal, TypeVar
 
 import msgspec
-from msgspec import Meta
+from msgspec import Meta, Struct
 
 from coopnode.common import schemas
 from coopnode.common.features import list_manifests
@@ -29,7 +29,7 @@ EVENT_STREAM = "text/event-stream"
 _PATH_PATTERN = re.compile(r":[^}]*")
 
 
-ResponseT = TypeVar("ResponseT", bound=schemas.ApiResponse)
+ResponseT = TypeVar("ResponseT", bound=Struct)
 
 
 @dataclass(frozen=True)
