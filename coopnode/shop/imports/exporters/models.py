@@ -22,6 +22,8 @@ class ExportSeller(Struct, frozen=True):
     member: str
     url: str
     now_ms: int
+    default_tax_bp: int | str | None = None
+    """The rate of the listings that say nothing about tax."""
 
     def listing_url(self, sku: str) -> str:
         """Return the URL of a listing's page."""

@@ -91,11 +91,15 @@ class InventorySnapshot:
 
 def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
     """Return the seller's identity and this node's base URL for exports."""
+    from coopnode.shop.cart.pricing_inputs import SellerTerms
     from coopnode.shop.imports.exporters.models import ExportSeller
 
+    default_tax = SellerTerms(tx, context, context.member_id).get_default_tax({})
     port = context.config.port or tx.meta.get_int("last_port")
     url = context.config.public_url or f"http://{context.config.host}:{port}"
-    return ExportSeller(context.config.name, context.member_id.hex(), url, context.env.now_ms())
+    return ExportSeller(
+        context.config.name, context.member_id.hex(), url, context.env.now_ms(), default_tax.get("tax_bp")
+    )
 
 
 OPERATIONS = (query(ExportInventory, export_inventory),)
