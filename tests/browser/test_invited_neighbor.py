@@ -88,7 +88,7 @@ async def test_neighbor_is_hosted_sells_and_seconds(browser: Browser, link: str,
     await potter.reload_until(potter.page.get_by_text("Gil Guest"))
     await potter.click(re.compile(r"\d{4}-00001"), within="main")
     await expect(potter.page.locator("main")).to_contain_text("18.00")
-    await wait_until(lambda: any("Your contract partner: Blue Pottery" in text for text in mail.texts), 90)
+    await wait_until(lambda: any("You are buying from Blue Pottery" in text for text in mail.texts), 90)
 
     await baker.open(f"{site}/admin/propose")
     await baker.fill({"Title": "Shall we share a market stall?"})

@@ -92,9 +92,10 @@ def build_update(
     for event, view in zip(state.history, order.history, strict=True):
         if view.message_id == notice.event_id:
             title = _get_specific_title(order, event) or summary
-            description = "" if event.kind is OrderEventKind.COMMENT else view.description
+            is_said_by_title = event.kind is OrderEventKind.COMMENT or title != summary
+            description = "" if is_said_by_title else view.description
             quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
-            sections.append(EmailSection(lines=[description, *_describe_shipment(event)], quote=quote))
+            sections.append(EmailSection(lines=[description, *_describe_details(order, event)], quote=quote))
     if order.pending_amendment is not None:
         sections.append(_build_proposal(order.pending_amendment, order.currency))
     if order.side == OrderSide.SELLER:
@@ -129,8 +130,10 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
 
 
-def _describe_shipment(event: OrderEvent) -> Iterator[str]:
-    if event.kind is OrderEventKind.SHIPMENT:
+def _describe_details(order: OrderView, event: OrderEvent) -> Iterator[str]:
+    if event.kind is OrderEventKind.REFUND and event.body["amount_minor"] > 0:
+        yield payment_views.describe_refund_route(order.payment, event.body.get("method", ""))
+    elif event.kind is OrderEventKind.SHIPMENT:
         body = event.body
         rows = {
             _("Carrier"): body.get("carrier"),
@@ -148,17 +151,16 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
     elif event_kind == OrderEventKind.COMMENT:
         advice = _("You can reply on your order page.")
     elif order.balance_due and order.balance_due.minor < 0:
-        advice = _(
-            "The seller owes you a refund of {price}.", price=format_money(-order.balance_due.minor, order.currency)
-        )
+        refund = _("You will get {price} back.", price=format_money(-order.balance_due.minor, order.currency))
+        advice = f"{refund} {payment_views.describe_refund_route(order.payment)}"
     elif order.status in _FAILED_STATUSES:
         advice = _describe_acceptance(order)
     elif order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER:
-        advice = _("Please pay as described below.")
+        advice = _("Please pay using the details below.")
     elif order.display_status == "ready" and not order.collector:
         advice = _("Give your order number when you pick it up.")
     else:
-        advice = _("If something is not right, tell the seller on your order page.")
+        advice = _("Any questions? Write to the shop on your order page.")
     return EmailSection(lines=[advice], button=EmailLink(label, page_url))
 
 
@@ -196,7 +198,7 @@ def _build_seller_section(tx: Transaction, context: NodeContext, order: OrderVie
     profile = SellerTerms(tx, context, bytes.fromhex(order.member)).get_profile()
     address = ", ".join(profile.get("address", "").splitlines())
     contact = ", ".join(profile[name] for name in ("email", "phone") if name in profile)
-    return EmailSection(_("Seller"), [_("Your contract partner: {name}", name=order.member_name), address, contact])
+    return EmailSection(_("Seller"), [_("You are buying from {name}.", name=order.member_name), address, contact])
 
 
 def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> EmailSection:
@@ -207,6 +209,8 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     elif order.customer.name:
         heading += f" · {order.customer.name}"
     payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
+    if (order.display_status, order.payment.status) == ("awaiting_payment", "unpaid"):
+        payment = ""  # It would say the same twice.
     status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
     lines = [_("Order reference {reference}", reference=order.reference), status, remark]
     if not order.lines or order.total is None or order.status in _FAILED_STATUSES:

@@ -81,13 +81,15 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
             OrderEventKind.REJECT_AMENDMENT: Message("{name} withdrew a change to {order}.", name=name, order=order),
             OrderEventKind.SHIPMENT: Message("{name} has a shipping update for {order}.", name=name, order=order),
             OrderEventKind.RECEIVE_RETURN: Message("{name} received your return for {order}.", name=name, order=order),
-            OrderEventKind.PAYMENT_REMINDER: Message("{name} reminds you to pay for {order}.", name=name, order=order),
+            OrderEventKind.PAYMENT_REMINDER: Message(
+                "A reminder from {name}: {order} is not paid yet.", name=name, order=order
+            ),
             OrderEventKind.CORRECT_CUSTOMER: Message(
                 "{name} corrected your details in {order}.", name=name, order=order
             ),
-            OrderEventKind.REFUND: Message("{name} issued a refund for {order}.", name=name, order=order),
+            OrderEventKind.REFUND: Message("{name} sent you a refund for {order}.", name=name, order=order),
             OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}.", name=name, order=order),
-            OrderEventKind.INVOICE: Message("{name} issued an invoice for {order}.", name=name, order=order),
+            OrderEventKind.INVOICE: Message("{name} sent you the invoice for {order}.", name=name, order=order),
             OrderEventKind.COMMENT: Message("{name} sent you a message about {order}.", name=name, order=order),
         },
     }

@@ -21,11 +21,11 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.invoices import bank_accounts, bank_details
 from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, list_account_rows
-from coopnode.shop.orders import quotes
+from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.addresses import format_address_line, format_locality
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
 from coopnode.shop.orders.descriptions import get_status_label
-from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.rpc_schemas import OrderLineView, OrderView
 from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
@@ -42,6 +42,28 @@ class OrderMilestone(Struct, frozen=True):
     label: str
     at_ms: int | None
     """None if it is still to come."""
+
+
+class Shortage(Struct, frozen=True):
+    """What the buyer gets less of than they ordered, with the seller's words about it."""
+
+    lines: list[OrderLineView]
+    reason: str
+
+
+def find_shortage(order: CheckoutOrderView) -> Shortage | None:
+    """Return what the seller has taken out of an order, or has announced to be short of."""
+    events = [event for event in order.history if event.side == "seller" and event.rejection_reason is None]
+    if not order.number:
+        announcement = automatic_texts.translate_text(automatic_texts.RUN_SHORT)
+        is_announced = order.status == "ordered" and any(event.text == announcement for event in events)
+        return Shortage([], announcement) if is_announced else None
+    answers = [event for event in events if event.action in ("accept", "cancel")]
+    has_canceled = any(event.action == "cancel" for event in answers)
+    lines = [line for line in order.lines if line.supplied < line.ordered and not line.is_deposit]
+    if order.is_expired or not lines or not (has_canceled or any(line.accepted < line.ordered for line in lines)):
+        return None
+    return Shortage(lines, answers[-1].text)
 
 
 def format_unavailable_reason(reason: str, available: Quantity) -> str:
@@ -216,6 +238,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "reorder_cart_fields": get_reorder_cart_fields,
     "is_unshipped": is_unshipped,
     "order_totals": sum_order_totals,
+    "shortage": find_shortage,
     "milestones": list_milestones,
     "availability_note": format_unavailable_reason,
     "status_explanation": explain_status,
@@ -230,6 +253,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "payment_reference": bank_details.format_payment_reference,
     "payment_status": payment_views.get_payment_status_label,
     "payment_verification": payment_views.describe_verification,
+    "refund_route": payment_views.describe_refund_route,
     "transfer_qr": render_transfer_qr,
     "address_line": format_address_line,
     "locality": format_locality,

@@ -225,6 +225,24 @@ def get_kind_label(kind: str) -> str:
     return labels.get(kind, kind)
 
 
+def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "") -> str:
+    """Tell a buyer how money comes back: by *method* if the seller has named one, or else as it was paid."""
+    paid_with = (row.method for row in reversed(payment.transactions) if row.amount.minor > 0 and row.method)
+    chosen = payment.method.kind if payment.method else ""
+    match method or next(paid_with, chosen):
+        case PaymentKind.STRIPE:
+            return _("The money goes back to your card or wallet, which can take up to 10 business days.")
+        case PaymentKind.TRANSFER | PaymentKind.INVOICE:
+            return _("The money comes by bank transfer, which can take a few days.")
+        case PaymentKind.PICKUP | status.DOOR | "cash":
+            return _("The money is paid back in person.")
+        case status.ON_ACCOUNT | status.PREPAID_CREDIT:
+            return _("The money is credited to your account with the shop.")
+    if method:
+        return _("Refunded by: {method}", method=get_kind_label(method))
+    return _("The money comes back the way you paid.")
+
+
 def describe_payment_method(name: str, kind: str, due_days: int | None) -> str:
     """Return a method's name with its kind and terms, such as "Invoice, due in 14 days"."""
     label = get_kind_label(name) if name in (kind, status.ON_ACCOUNT) else f"{name} ({get_kind_label(kind)})"

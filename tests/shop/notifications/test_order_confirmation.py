@@ -24,7 +24,7 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
     (email,) = await take_emails(shop)
     assert (email["To"], email["Subject"]) == (GIL, "Order confirmation from The Mill")
     for expected in (
-        "Your contract partner: The Mill",
+        "You are buying from The Mill",
         "2 kg Wheat flour, 1 kg: €3.20",
         "Parcel, 3 days: €4.90",
         "Total: €8.10",
@@ -92,3 +92,19 @@ async def test_order_accepted_after_the_first_email_is_confirmed(coop: LocalCoop
     assert first["Subject"] == "Your order at The Mill"
     await seller_action(shop, "accept")
     assert [email["Subject"] for email in await take_emails(shop)] == ["Order confirmation from The Mill"]
+
+
+async def test_buyer_sees_a_shortage_and_how_the_money_comes_back(shop: RunningNode) -> None:
+    guest = BuyerBrowser(shop)
+    path = await buy_flour(guest, GIL)
+    await seller_action(shop, "confirm_payment")
+    await take_emails(shop)
+    assert "Less than you ordered" not in (await guest.page(path)).text
+    await seller_action(shop, "cancel", lines=[[0, 1]], reason="Poor harvest.")
+    (email,) = await take_emails(shop)
+    assert "You will get €1.60 back. The money comes by bank transfer" in get_text(email)
+    text = (await guest.page(find_path(email, "/order/"))).text
+    assert "1 kg instead of 2 Poor harvest." in text.partition("Order placed")[0]
+    await seller_action(shop, "refund", method="cash")
+    (email,) = await take_emails(shop)
+    assert "The money is paid back in person." in get_text(email)
