@@ -12,6 +12,7 @@ from coopnode.shop.imports import plan, runner
 from coopnode.shop.imports.formats.readers.spreadsheet_worker import format_cell
 from coopnode.shop.imports.rpc_schemas import ExportInventory
 from coopnode.shop.imports.table_sources import UnknownColumnsError
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.shop.imports.sample_files import listings_by_sku, read_example, summarize_offers, write_file
 from tests.support.import_files import read_listings
@@ -340,3 +341,10 @@ def test_us_shop_is_asked_about_an_export_with_unmarked_gross_prices(
     shop.execute(ExportInventory(str(path), format_name))
     shop.context.config = dataclasses.replace(shop.context.config, country="US")
     assert f"read as {basis} tax" in ask(shop, path.read_text())
+
+
+def test_ubl_export_takes_out_the_default_tax(shop: ImportingShop, tmp_path: Path) -> None:
+    shop.import_text("sku,title,price\nA,Saw,11.90\n", confirm=True)
+    shop.execute(SetInvoiceSettings(default_tax_rate="19"))
+    shop.execute(ExportInventory(str(tmp_path / "export"), "ubl"))
+    assert ">10.00</cbc:PriceAmount>" in (tmp_path / "export").read_text()

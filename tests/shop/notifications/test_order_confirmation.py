@@ -95,8 +95,9 @@ async def test_order_accepted_after_the_first_email_is_confirmed(coop: LocalCoop
 
 
 async def test_buyer_sees_a_shortage_and_how_the_money_comes_back(shop: RunningNode) -> None:
+    await set_up_seller(shop)
     guest = BuyerBrowser(shop)
-    path = await buy_flour(guest, GIL)
+    path = await order_by_parcel(guest)
     await seller_action(shop, "confirm_payment")
     await take_emails(shop)
     assert "Less than you ordered" not in (await guest.page(path)).text
