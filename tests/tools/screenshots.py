@@ -1,6 +1,7 @@
-"""Retake the README's screenshots of the shop.
+"""Retake the screenshots of the shop and the admin.
 
-Start `make demo`, then run `python -m tests.tools.screenshots URL` with the URL of one of its shops.
+Start `make demo`, then run `python -m tests.tools.screenshots URL` with the link that `coopnode login` prints for one
+of its shops. The pictures in the buyers' guides are cut from the browser tests', if `SCREENSHOTS=1` has saved those.
 """
 
 from __future__ import annotations
@@ -11,12 +12,14 @@ from pathlib import Path
 
 from PIL import Image
 from playwright.sync_api import Page, sync_playwright
+from yarl import URL
 
 from tests.browser.conftest import CHROMIUM, OFFLINE_FLAGS
-from tests.browser.page_checks import PHONE
+from tests.browser.page_checks import DESKTOP, SCREENSHOT_DIR
 
 IMAGE_DIR = Path(__file__).resolve().parents[2] / "docs" / "images"
-GAP_PX = 24
+TEST_PAGES = ("company-approval", "company-spend", "punchout-transfer", "rfq-comparison")
+MAX_HEIGHT_PX = 960
 _LOAD_IMAGES_JS = """() => Promise.allSettled([...document.images].map((image) => {
     image.loading = "eager";
     return image.decode();
@@ -31,42 +34,34 @@ def capture(page: Page) -> Image.Image:
     return Image.open(BytesIO(page.screenshot(animations="disabled")))
 
 
-def capture_purchase(page: Page, url: str) -> list[Image.Image]:
-    """Return the steps from a search to the cart, the last one in dark mode."""
-    page.goto(f"{url}/?q=seeds")
-    screens = [capture(page)]
-    page.goto(f"{url}/?q=helmet")
-    page.locator(".product-grid a").first.click()
-    screens.append(capture(page))
-    page.locator(".add button").click()
-    page.goto(f"{url}/members")
-    page.get_by_role("link", name="Mill and Bakery").first.click()
-    screens.append(capture(page))
-    page.locator(".product-grid a").first.click()
-    page.locator(".add button").click()
-    page.emulate_media(color_scheme="dark")
-    page.goto(f"{url}/cart")
-    return [*screens, capture(page)]
+def save(image: Image.Image, name: str) -> None:
+    """Write an image to docs/images."""
+    image.save(IMAGE_DIR / f"{name}.webp", quality=85, method=6)
 
 
-def save(screens: list[Image.Image], name: str) -> None:
-    """Save screenshots of the same size side by side."""
-    width, height = screens[0].size
-    sheet = Image.new("RGB", (len(screens) * (width + GAP_PX) + GAP_PX, height + 2 * GAP_PX), "#e5e3dc")
-    for index, screen in enumerate(screens):
-        sheet.paste(screen, (GAP_PX + index * (width + GAP_PX), GAP_PX))
-    sheet.save(IMAGE_DIR / f"{name}.webp", quality=85, method=6)
-
-
-def main(url: str) -> None:
-    """Write the images to docs/images."""
+def main(login_url: str) -> None:
+    """Retake all images but the tutorial's, which its test writes."""
+    url = URL(login_url).origin()
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=list(OFFLINE_FLAGS))
-        desktop = browser.new_page(viewport={"width": 1280, "height": 1190}, locale="en")
-        desktop.goto(f"{url}/market")
-        save([capture(desktop)], "shop-home")
-        save(capture_purchase(browser.new_page(viewport=PHONE, locale="en"), url), "shop-phone")
+        page = browser.new_page(viewport={"width": 1280, "height": 1190}, locale="en")
+        page.goto(f"{url}/market")
+        save(capture(page), "shop-home")
+        page.goto(login_url)
+        page.locator("main form button").first.click()
+        page.wait_for_url("**/admin")
+        page.goto(f"{url}/admin/stock")
+        page.locator("a[href^='/admin/stock/product?']").first.click()
+        save(capture(page), "admin-product")
+        page.set_viewport_size(DESKTOP)
+        page.goto(f"{url}/admin/orders")
+        page.locator("input[name=order]").first.check()
+        save(capture(page), "admin-orders")
+    for name in TEST_PAGES:
+        if (path := SCREENSHOT_DIR / f"{name}-desktop.png").exists():
+            with Image.open(path) as image:
+                save(image.crop((0, 0, image.width, min(image.height, MAX_HEIGHT_PX))), name)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1].rstrip("/"))
+    main(sys.argv[1])
