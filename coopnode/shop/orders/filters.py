@@ -256,6 +256,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "refund_route": payment_views.describe_refund_route,
     "transfer_qr": render_transfer_qr,
     "address_line": format_address_line,
+    "country_name": i18n.get_country_name,
     "locality": format_locality,
     "unit_symbol": units.get_unit_symbol,
 }

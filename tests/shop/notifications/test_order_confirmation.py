@@ -43,7 +43,7 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
     page = await gil.page(path)
     steps = [(row.get("class"), row.get("aria-current")) for tag, row in page.tags if tag == "li"][:4]
     assert steps == [("done", None), ("done", None), (None, "step"), ("muted", None)]
-    assert "Shipping address Gil Guest Mill Lane 9 6000 Valley" in page.text
+    assert "Shipping address Gil Guest Mill Lane 9 6000 Valley Switzerland" in page.text
     assert "Mill Lane 9" in (await gil.page("/account/addresses")).text, "the first address is saved"
 
 
