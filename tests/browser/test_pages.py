@@ -300,3 +300,10 @@ async def test_visitor_switches_language(page: Page, shop: RunningNode, language
     await page.get_by_role("link", name=LANGUAGES[language]).click()
     await expect(page.locator("html")).to_have_attribute("lang", language)
     assert page.url == f"{shop.url}/members"
+
+
+async def test_check_finds_one_faint_text_among_readable_ones(page: Page) -> None:
+    rows = "<p>Bread</p>" * 3 + '<div style="background: #333"><p hidden>Rye</p><p id="faint">Bread</p></div>'
+    await page.set_content(f'<html lang="en"><title>Shop</title><main><h1>Shop</h1>{rows}</main>')
+    with pytest.raises(AssertionError, match="color-contrast: #faint"):
+        await check_page(page, "faint")
