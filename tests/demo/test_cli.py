@@ -1,10 +1,14 @@
-"""Tests for `coopnode demo`, which starts five node processes and must stop them all."""
+"""Tests for `coopnode demo`, which starts five node processes and must stop them all.
+
+`make test-wheel` runs `coopnode demo --once` to its end.
+"""
 
 from __future__ import annotations
 
 import os
 import signal
 from collections.abc import Iterator
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -50,26 +54,19 @@ def pids() -> Iterator[list[int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
-def test_once_runs_all_checks(tmp_path: Path) -> None:
-    code, out, err = wait_for_exit(start_demo(tmp_path / "demo", "--once", "--country", "US"))
-    assert code == 0, err
-    assert "All checks passed." in out
-    assert all(text in out for text in ("requester@canteen.example", "approver@canteen.example", "58.80 USD"))
-    assert "Every node holds the same copy of each shop's catalog." in out
-    for shop in SHOPS:
-        assert out.count(shop.name) >= 3
-    assert out.count("http://127.0.0.1:") >= 5
-    assert read_node_pids(tmp_path / "demo") == []
-
-
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)
     wait_until(lambda: len(read_node_pids(directory)) == 5, 90)
     pids.extend(read_node_pids(directory))
-    second = start_demo(directory)
+    second = start_demo(directory, "--country", "US")
     assert second.stdout is not None
-    assert any("Ctrl-C stops all" in line for line in second.stdout)
+    out = "".join(takewhile(lambda line: "Ctrl-C stops all" not in line, second.stdout))
+    assert all(text in out for text in ("requester@canteen.example", "approver@canteen.example", "58.80 USD"))
+    assert "Every node holds the same copy of each shop's catalog." in out
+    for shop in SHOPS:
+        assert out.count(shop.name) >= 3
+    assert out.count("http://127.0.0.1:") >= 5
     assert wait_for_exit(first)[0] == 1
     assert all(map(has_exited, pids))
     pids.extend(read_node_pids(directory))

@@ -45,10 +45,6 @@ STATEFUL_REASONS = {
 }
 
 
-def format_case_id(case: tuple[str, Vector]) -> str:
-    return f"{case[0]}: {case[1]['name']}"
-
-
 def run_production(vector: Vector) -> tuple[str, Any]:
     try:
         return "ok", adapters.OPERATIONS[vector["op"]](vector["in"])
@@ -63,13 +59,12 @@ def run_naive(vector: Vector) -> tuple[str, Any]:
         return rejection.reason, None
 
 
-@pytest.mark.parametrize("read", [run_production, run_naive])
-@pytest.mark.parametrize("case", VECTORS, ids=format_case_id)
-def test_implementation_gives_expected_verdict(
-    case: tuple[str, Vector], read: Callable[[Vector], tuple[str, Any]]
-) -> None:
-    vector = case[1]
-    assert read(vector) == (vector["expect"], vector.get("out"))
+@pytest.mark.parametrize("read", [run_production, pytest.param(run_naive, marks=pytest.mark.batch)])
+@pytest.mark.parametrize("file", sorted(FILES))
+def test_implementation_gives_expected_verdicts(file: str, read: Callable[[Vector], tuple[str, Any]]) -> None:
+    for name, vector in VECTORS:
+        if name == file:
+            assert read(vector) == (vector["expect"], vector.get("out")), vector["name"]
 
 
 @pytest.mark.slow
