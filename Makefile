@@ -101,7 +101,7 @@ test-realtime: venv ## the tests that may use real timers, sockets or processes
 
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
-	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m '$(BATCH) and not standalone' $(ARGS)
+	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) --files-marked=batch -m '$(BATCH) and not standalone' $(ARGS)
 
 STANDALONE_PYTEST = .ci/without-shop "$(abspath $(BIN))/python" -m pytest -o cache_dir="$(CURDIR)/.pytest_cache/$@"
 

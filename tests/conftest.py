@@ -192,8 +192,12 @@ def discard_redirected_databases(request: pytest.FixtureRequest) -> Iterator[Non
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    from tests.support.compiled_templates import DIRECTORY_VARIABLE
+
     reduce_collections()
     _use_tmpfs(config)
+    if config.option.basetemp:  # Workers inherit the directory.
+        os.environ.setdefault(DIRECTORY_VARIABLE, str(Path(config.option.basetemp, "templates")))
     # Shells disable SIGINT for background jobs, and subprocesses would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN and threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGINT, signal.default_int_handler)
