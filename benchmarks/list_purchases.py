@@ -1,4 +1,4 @@
-"""What plans buy for real list lines from whole real catalogs: `python -m benchmarks.list_purchases DIRECTORY`.
+"""What is proposed for real list lines from whole real catalogs: `python -m benchmarks.list_purchases DIRECTORY`.
 
 The directory holds these files, all but the last from GitHub:
 
@@ -10,7 +10,7 @@ The directory holds these files, all but the last from GitHub:
 - `train.csv`: as for `benchmarks.home_depot`. It has no prices, so they are derived from the product numbers.
 
 The lines are random samples of KitchenOwl's and Bring's item names, of recipe lines and of Home Depot's queries.
-Only the held-out lines use ALDI Australia.
+Only the held-out lines use ALDI Australia. Each catalog is sold by one seller, and then dealt out among six.
 """
 
 from __future__ import annotations
@@ -38,6 +38,16 @@ CATALOG_LANGUAGES = {
     "aldi_uk": "en",
     "aldi_au": "en",
 }
+SELLER_COUNTS = (1, 6)
+SHARES = {
+    "the proposal is right": ("right", "sold"),
+    "the first product shown is right": ("first", "sold"),
+    "one of the first three is right": ("among_three", "sold"),
+    "unsold lines stay empty": ("empty", "unsold"),
+    "proposals are marked as doubtful": ("doubtful", "proposed"),
+    "proposals are wrong and unmarked": ("unmarked", "proposed"),
+}
+"""The counts of `judge_match` to divide. An empty line shows its alternatives, but none is selected."""
 _ALDI_PROMOTIONS = ("Featured", "Mother's Day", "BBQ & Picnic", "Healthy Living")
 
 
@@ -51,8 +61,15 @@ class JudgedLine:
 
     def accepts(self, listing: Mapping[str, Any]) -> bool:
         """Return whether the listing is a right product for the line."""
-        text = fold_text(f"{listing['title']} @{'/'.join(listing.get('category', ()))}")
+        return self.accepts_text(_describe_listing(listing))
+
+    def accepts_text(self, text: str) -> bool:
+        """Return the same for a listing's folded "title @category"."""
         return bool(re.search(self.required, text)) and not re.search(self.forbidden, text)
+
+
+def _describe_listing(listing: Mapping[str, Any]) -> str:
+    return fold_text(f"{listing['title']} @{'/'.join(listing.get('category', ()))}")
 
 
 def load_lines(catalog: str, *, held_out: bool) -> list[JudgedLine]:
@@ -113,17 +130,37 @@ def _iter_products(directory: Path, catalog: str) -> Iterator[tuple[str, str, li
             yield row["product_title"], "", [], str(1 + int(row["product_uid"]) % 97)
 
 
-def judge_match(line: JudgedLine, match: LineMatch, *, is_sold: bool) -> Counter[str]:
-    """Count the outcome of one line. `offered` means bought rightly, or among the first three choices."""
-    bought = match.cheapest_product
-    is_right = any(line.accepts(product.best_offer.listing) for product in ([bought] if bought else match.choices[:3]))
-    return Counter(
-        lines=1,
-        wrong=int(bought is not None and not is_right),
-        sold=int(is_sold),
-        unasked=int(bought is not None and is_right),
-        offered=int(is_right),
-    )
+def judge_match(line: JudgedLine, match: LineMatch | None, *, is_sold: bool) -> Counter[str]:
+    """Count the outcome of one line. *match* is None if the line was taken for a heading or greeting."""
+    proposed = match.acceptable_products[:1] if match else ()
+    shown = (*proposed, *match.alternatives) if match else ()
+    are_right = [line.accepts(product.best_offer.listing) for product in shown]
+    is_doubtful = match is not None and match.is_doubtful
+    outcomes = {
+        "sold": is_sold,
+        "unsold": not is_sold,
+        "proposed": proposed,
+        "right": proposed and are_right[0],
+        "first": any(are_right[:1]),
+        "among_three": any(are_right[:3]),
+        "empty": not (is_sold or proposed),
+        "doubtful": is_doubtful,
+        "unmarked": proposed and not (are_right[0] or is_doubtful),
+    }
+    return Counter(name for name, applies in outcomes.items() if applies)
+
+
+def judge_catalog(listings: list[dict[str, Any]], lines: list[JudgedLine]) -> Iterator[tuple[int, Counter[str]]]:
+    """Yield each number of sellers with the outcomes of all lines."""
+    texts = list(map(_describe_listing, listings))
+    sold = {line for line in lines if any(map(line.accepts_text, texts))}
+    for seller_count in SELLER_COUNTS:
+        counts = Counter[str]()
+        with open_shop(listings, seller_count) as shop:
+            for line in lines:
+                parsed = parse_line(line.text)
+                counts += judge_match(line, shop.match_line(parsed) if parsed else None, is_sold=line in sold)
+        yield seller_count, counts
 
 
 def main() -> None:
@@ -131,23 +168,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.list_purchases", description=__doc__)
     parser.add_argument("directory", type=Path)
     parser.add_argument("--held-out", action="store_true", help="use the held-out lines")
+    parser.add_argument("--skip", action="append", default=[], choices=CATALOG_LANGUAGES, help="leave a catalog out")
     options = parser.parse_args()
-    total: Counter[str] = Counter()
+    totals = {seller_count: Counter[str]() for seller_count in SELLER_COUNTS}
     for catalog in CATALOG_LANGUAGES:
-        if lines := load_lines(catalog, held_out=options.held_out):
-            listings = load_listings(options.directory, catalog)
-            counts = Counter[str]()
-            with open_shop(listings) as shop:
-                for line in lines:
-                    is_sold = any(map(line.accepts, listings))
-                    if parsed := parse_line(line.text):
-                        counts += judge_match(line, shop.match_line(parsed), is_sold=is_sold)
-                    else:  # Taken for a heading or greeting, so nothing is bought.
-                        counts.update(lines=1, sold=int(is_sold))
-            print(f"{catalog}, {len(listings)} listings: {dict(counts)}")
-            total += counts
-    for name, base in (("wrong", "lines"), ("unasked", "sold"), ("offered", "sold")):
-        print(f"{name}: {total[name]} of {total[base]} ({total[name] / total[base]:.1%})")
+        if catalog not in options.skip and (lines := load_lines(catalog, held_out=options.held_out)):
+            for seller_count, counts in judge_catalog(load_listings(options.directory, catalog), lines):
+                print(f"{catalog}, sellers: {seller_count}, {dict(sorted(counts.items()))}")
+                totals[seller_count] += counts
+    for seller_count, total in totals.items():
+        print(f"Sellers: {seller_count}")
+        for label, (name, base) in SHARES.items():
+            print(f"  {label}: {total[name]} of {total[base]} ({total[name] / max(total[base], 1):.1%})")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ from coopnode.modules.shopping.matching import MAX_PRODUCTS
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.node.catalog.models import SearchQuery
 from tests.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
-from tests.support.web_harness import LocalCoop, listing_record
+from tests.support.web_harness import LocalCoop, copy_streams, listing_record
 
 UNAVAILABLE_PRODUCTS = (
     *("passport photo", "printer toner", "concrete mixer", "guitar strings", "hdmi cable", "usb stick", "sim card"),
@@ -85,15 +85,19 @@ def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
 
 
 @contextmanager
-def open_shop(listings: Sequence[dict[str, Any]]) -> Iterator[ShoppingScenario]:
-    """Open a co-op with one shop that sells *listings*. Their SKUs are their indexes."""
+def open_shop(listings: Sequence[dict[str, Any]], seller_count: int = 1) -> Iterator[ShoppingScenario]:
+    """Open a co-op with *listings* dealt out among its shops. Their SKUs are their indexes."""
 
     def create_coop(path: Path) -> LocalCoop:
         coop = LocalCoop(path)
-        (shop,) = coop.create("Grocery")
+        shops = coop.create(*(f"Grocery {number}" for number in range(seller_count)))
         records = [listing_record(str(index), **{**PRICED, **listing}) for index, listing in enumerate(listings)]
-        for start in range(0, len(records), _BATCH_SIZE):
-            shop.publish_records(records[start : start + _BATCH_SIZE])
+        for number, shop in enumerate(shops):
+            share = records[number::seller_count]
+            for start in range(0, len(share), _BATCH_SIZE):
+                shop.publish_records(share[start : start + _BATCH_SIZE])
+        for shop in shops[1:]:
+            copy_streams(shop.context, shops[0].context)
         return coop
 
     with (

@@ -183,7 +183,7 @@ def main() -> None:
             if normalize_name(line.name) not in stock:
                 continue
             match = shop.match_line(items[0]) if len(items) == 1 else None
-            product = (match.cheapest_product or next(iter(match.choices), None)) if match else None
+            product = (match.proposed_product or next(iter(match.choices), None)) if match else None
             asked += bool(match and match.choices)
             bought = product and stock[int(product.best_offer.listing["sku"])]
             found.append(bought == normalize_name(line.name))

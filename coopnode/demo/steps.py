@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -29,7 +29,7 @@ from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.modules.shopping.cli import print_plan
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH
 from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
-from coopnode.modules.shopping.schemas import ListMatchRequest, ListOfferSchema
+from coopnode.modules.shopping.schemas import ListMatchRequest
 from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.modules.trade_accounts.rpc_schemas import ListCustomers
 from coopnode.node.catalog.rpc_schemas import SearchListings
@@ -257,10 +257,7 @@ class DemoScenario:
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             shopping_list = ListMatchRequest(text="\n".join(self._shopping_list), near=self.country.center)
             lines = entry_node.post(SHOPPING_LIST_MATCH, shopping_list).lines
-            best = [
-                _pick_cheapest(product.offers[0] for product in line.products if product.is_acceptable)
-                for line in lines
-            ]
+            best = [line.products[0].offers[0] for line in lines]
             items = tuple(CartItemInput(member=item.member, sku=item.sku, quantity=item.quantity) for item in best)
             parts = entry_node.post(
                 CART_ESTIMATE, CartEstimateRequest(items=items, near=self.country.center)
@@ -417,10 +414,6 @@ def require_condition(condition: bool, message: str) -> None:
     """Raise DemoFailedError with `message` unless the condition holds."""
     if not condition:
         raise DemoFailedError(f"Demo check failed: {message}.")
-
-
-def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
-    return min(offers, key=lambda offer: (offer.cost is None, 0 if offer.cost is None else offer.cost.minor))
 
 
 def _count_storefront_items(storefront: dict[str, Any] | None) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -13,7 +12,7 @@ from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
-SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
+SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner\n1 kg soap"
 
 
 @pytest.fixture
@@ -24,27 +23,33 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop.close()
 
 
-async def plan_route(page: Page, shop: RunningNode) -> None:
-    """Navigate from the home page to a plan, changing the selected flour on the way."""
+async def choose_other_flour(page: Page, shop: RunningNode) -> None:
+    """Navigate from the home page to a proposal, and change its flour."""
     await page.goto(f"{shop.url}/market")
     await page.get_by_role("link", name="Shop from a list").click()
     await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
     await page.get_by_role("button", name="Find products").click()
-    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 3 items found")
-    await page.get_by_text("Choose products for 2 kg wheat flour").click()
-    await page.get_by_label("Wheat flour, 1 kg").uncheck()
-    await page.get_by_role("button", name="Apply selection").first.click()
-    await expect(page.get_by_role("heading", name="Flour, wheat, 500 g")).to_be_visible()
-    await page.get_by_label("Starting point").fill("47.005, 8.305")
-    await page.get_by_role("button", name="Plan route").click()
-    await expect(page.get_by_role("heading", level=1)).to_contain_text("2 stops")
-    await expect(page.get_by_text("Flour, wheat, 500 g")).to_be_visible()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("3 of 4 items found")
+    await expect(page.locator("#total")).to_contain_text("€18.68")
+    await expect(page.locator(".doubtful")).to_contain_text("Soft soap")
+    await expect(page.get_by_text("Flour, wheat, 500 g")).to_be_hidden()
+    await page.locator("#item0").get_by_text("Alternatives").click()
+    await page.get_by_label("Flour, wheat, 500 g").check()
 
 
 async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, shop: RunningNode) -> None:
     requested_urls: list[str] = []
     page.on("request", lambda request: requested_urls.append(request.url))
-    await plan_route(page, shop)
+    await choose_other_flour(page, shop)
+    await expect(page.locator("#total")).to_contain_text("€18.88")
+    await expect(page.get_by_role("button", name="Update total")).to_be_hidden()
+    await expand_details(page)
+    await check_page(page, "matches")
+    await page.get_by_label("Starting point").fill("47.005, 8.305")
+    await page.get_by_role("button", name="Plan route").click()
+    await expect(page.get_by_role("heading", level=1)).to_contain_text("2 stops")
+    await expand_details(page)
+    await check_page(page, "plan")
     assert not [url for url in requested_urls if "flour" in url or "eN" in url], "no requested URL reveals the list"
 
     phone = await browser.new_page(viewport=PHONE)
@@ -63,28 +68,17 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
     await phone.close()
 
 
-async def test_planning_works_without_javascript(browser: Browser, shop: RunningNode) -> None:
+async def test_list_is_confirmed_without_javascript(browser: Browser, shop: RunningNode) -> None:
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    await plan_route(page, shop)
+    await choose_other_flour(page, shop)
+    await expect(page.locator("#total")).to_be_hidden()
+    await page.get_by_role("button", name="Update total").click()
+    await expect(page.locator("#total")).to_contain_text("€18.88")
+    await page.get_by_role("button", name="Plan route").click()
+    await page.get_by_role("button", name="Back to list").click()
+    await page.locator(".doubtful").get_by_text("Alternatives").click()
+    await page.locator(".doubtful").get_by_label("Skip this item").check()
+    await page.get_by_role("button", name="Add all to cart").click()
+    await expect(page.locator(".summary")).to_contain_text("€14.38")
     await context.close()
-
-
-async def test_list_and_plan_pages_are_accessible(page: Page, shop: RunningNode) -> None:
-    await page.goto(f"{shop.url}/list")
-    await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
-    for name, button in (("matches", "Find products"), ("plan", "Plan route")):
-        await page.get_by_role("button", name=button).first.click()
-        await expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("found|stops"))
-        await expand_details(page)
-        await check_page(page, name)
-
-
-async def test_doubtful_line_is_settled_with_one_tap(page: Page, shop: RunningNode) -> None:
-    await page.goto(f"{shop.url}/list")
-    await page.get_by_label("Your shopping list").fill("soap\nzorbled flour")
-    await page.get_by_role("button", name="Find products").click()
-    await expect(page.get_by_role("heading", name="Which one do you mean?")).to_be_visible()
-    await check_page(page, "choices")
-    await page.get_by_role("button", name="Wheat flour, 1 kg").click()
-    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 2 items found")

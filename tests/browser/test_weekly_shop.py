@@ -1,20 +1,26 @@
-"""A buyer's weekly shop in the demo co-op."""
+"""A buyer's weekly shop among the demo's shops and products."""
 
 from __future__ import annotations
 
 import re
-import signal
-from collections.abc import Iterator
-from itertools import takewhile
+from collections.abc import AsyncIterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
 
 import pytest
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.demo.countries import SWITZERLAND
+from coopnode.demo.shops import SHOPS, get_stock_files
+from coopnode.node.runtime.registry import get_operation
+from coopnode.node.state.context import open_context
+from coopnode.shop.imports.runner import ImportOptions, run_import
 from tests.browser.page_checks import DESKTOP, PHONE, check_page
-from tests.support.cli_runner import wait_for_exit
-from tests.support.demo import start_demo
+from tests.support.web_harness import LocalCoop, MemberNode, OffsetClock, running_node
 
-pytestmark = pytest.mark.timeout(900)
 WANTED = (
     *("wheat flour", "rye flour", "bread", "oats"),
     *("bolt", "wood screw", "washer"),
@@ -23,15 +29,30 @@ WANTED = (
 CARDS = ".product-grid > li"
 
 
+def import_stock(member: MemberNode, file: Path) -> None:
+    def execute(request: RpcRequest[Any]) -> Any:
+        return member.context.write(get_operation(get_operation_name(type(request))).run, member.context, request)
+
+    assert run_import(execute, member.context.data_dir, file, ImportOptions("EUR", keep_going=True), bool).is_imported
+
+
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    demo = start_demo(tmp_path_factory.mktemp("weekly") / "demo")
-    try:
-        output = "".join(takewhile(lambda line: "Ctrl-C stops all" not in line, demo.stdout or ()))
-        yield re.findall(r"http://127\.0\.0\.1:\d+", output)[0]
-    finally:
-        demo.send_signal(signal.SIGINT)
-        wait_for_exit(demo)
+def data_dir(tmp_path_factory: pytest.TempPathFactory) -> DataDirectory:
+    """Return the directory of a member that has every shop's catalog."""
+    with closing(LocalCoop(tmp_path_factory.mktemp("weekly"))) as coop:
+        for shop, member in zip(SHOPS, coop.create(*(shop.name for shop in SHOPS)), strict=True):
+            for file in get_stock_files(shop, SWITZERLAND):
+                import_stock(member, file)
+            member.publish_records([])
+        coop.sync()
+        return coop.shops[0].context.data_dir
+
+
+@pytest.fixture
+async def site(data_dir: DataDirectory) -> AsyncIterator[str]:
+    with closing(MemberNode(*open_context(data_dir, OffsetClock().environment(), None))) as member:
+        async with running_node(member) as node:
+            yield node.url
 
 
 @pytest.mark.parametrize("has_script", [True, False])
@@ -94,7 +115,7 @@ async def test_shopping_list_finds_the_lock(page: Page, site: str) -> None:
     await page.goto(f"{site}/list")
     await page.fill("textarea", "bike lock")
     await page.locator("form:has(textarea) button").first.click()
-    await expect(page.get_by_label("Folding lock")).to_be_checked()
+    await expect(page.locator(".option:visible")).to_contain_text("Folding lock")
 
 
 @pytest.mark.parametrize(

@@ -112,12 +112,14 @@ class GetProduct(ToolArguments, frozen=True):
 
 
 class PlanShoppingList(ToolArguments, frozen=True):
-    """Find the cheapest offer for each line of a shopping list, and get a link at which the buyer reviews the cart.
+    """Propose a product for each line of a shopping list, and get a link at which the buyer reviews the cart.
 
-    A line with the status needs_choice is not in the link. Ask the buyer, and call again with `choices`.
+    Show the buyer the products, and point out those with is_doubtful. Only matched lines are in the link.
+    To pick another of a line's choices, call again with `choices`.
     Tell the buyer about each item with an unavailable_reason: its quantity is not the requested one.
     """
 
     text: Annotated[str, Meta(min_length=1, max_length=10_000, description="One item per line: 2 kg wheat flour")]
     choices: Annotated[dict[str, ProductId], Meta(description="The chosen `id` by line `key`.")] = {}
     near: LatLonText = ""
+    ask_partners: Annotated[bool, Meta(description="Send the words of missing lines to partner co-ops.")] = True

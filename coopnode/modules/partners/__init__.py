@@ -15,6 +15,6 @@ MODULE = Module(
     routes={"pages": ["/partners$", "/partners/"]},
     menu=[MenuEntry("coop", Message("Partner co-ops"), "/admin/partners", "governance:read")],
     providers={"service": {"partners": "service:PartnerService"}},
-    panels=["search_results", "missing_items"],
+    panels=["search_results", "missing_items", "list_options"],
     hooks={"tables": ["list_external_sellers"]},
 )

@@ -13,7 +13,14 @@ from coopnode.common.image_processing import CARD_SIZE_PX
 from coopnode.common.schemas import MAX_QUERY_CHARS, Json
 from coopnode.modules.partners.client import PartnerOffer
 from coopnode.modules.partners.rpc_schemas import PartnerView
-from coopnode.modules.partners.service import DEADLINE_S, MAX_RESULTS, PartnerService, TextQuery, list_active_partners
+from coopnode.modules.partners.service import (
+    DEADLINE_S,
+    MAX_RESULTS,
+    RESULTS_PER_LINE,
+    PartnerService,
+    TextQuery,
+    list_active_partners,
+)
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api.catalog import parse_listing_path
 from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, create_image_response
@@ -29,7 +36,6 @@ from coopnode.shop.site import csrf
 from coopnode.shop.site.rendering import render_page
 
 MAX_LINES = 5
-RESULTS_PER_LINE = 4
 ORIGINALS_PER_MINUTE = 120
 
 

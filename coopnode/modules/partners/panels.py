@@ -13,3 +13,4 @@ def search_results(page: PanelPage) -> Json:
 
 
 missing_items = search_results
+list_options = search_results

@@ -8,17 +8,19 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
+from urllib.parse import quote
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from coopnode.common.clients import current_client
 from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import MAX_QUERY_CHARS
 from coopnode.modules.partners import MODULE, parameters
 from coopnode.modules.partners.client import PartnerClient, PartnerOffer
 from coopnode.modules.partners.rpc_schemas import PartnerStatus, PartnerView
 from coopnode.modules.partners.tables import PartnerSellerRow, PartnerTable
-from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.listing_views import ExternalListing, ListingView
 from coopnode.node.catalog.visibility import load_visibility
 from coopnode.node.p2p.address_policy import AddressKind, classify_url
 from coopnode.node.runtime.module_services import ModuleService
@@ -34,6 +36,7 @@ DEADLINE_S = 3.0
 NEXT_URL_DELAY_S = 0.7
 POLL_INTERVAL_S = 5.0
 MAX_RESULTS = 8
+RESULTS_PER_LINE = 4
 MAX_CACHED_ANSWERS = 500
 CLIENT_QUERIES_PER_MINUTE = 20
 """For each partner, so that one visitor cannot use up its budget."""
@@ -239,6 +242,21 @@ class PartnerService(ModuleService[NodeRuntime]):
         """Return a partner's listing for the report form."""
         result = await self.find_offer(member_id, sku)
         return result and result[1].listing | {"member": member_id.hex(), "member_name": result[1].seller.name}
+
+    async def search_external_listings(self, text: str) -> list[ExternalListing]:
+        """Ask all partners about a line of a shopping list."""
+        partners = await self.node.read(list_active_partners, self.node.context)
+        query = TextQuery(text[:MAX_QUERY_CHARS], RESULTS_PER_LINE)
+        answers = await asyncio.gather(*(self.find_offers(partner, query) for partner in partners))
+        return [
+            ExternalListing(
+                partner.name,
+                offer.listing,
+                f"/partners/listing/{offer.seller.local_id.hex()}/{quote(offer.listing['sku'], safe='')}",
+            )
+            for partner, offers in zip(partners, answers, strict=True)
+            for offer in offers or ()
+        ]
 
     async def handle(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Lead the link in a report to the partner's listing."""

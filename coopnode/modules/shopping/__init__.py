@@ -20,7 +20,7 @@ MODULE = Module(
     providers={"account_lists": {"shopping": "account_lists:LISTS"}},
     routes={
         "account_pages": ["/account/lists"],
-        "pages.lists": ["/list$"],
+        "pages.lists": ["/list$", "/cart/list$"],
         "pages.trips": ["/list/"],
         "api": ["/api/v1/shopping-lists/"],
     },
@@ -28,6 +28,7 @@ MODULE = Module(
     hooks={"hooks": ["export_personal_data", "erase_personal_data"]},
     public_api=["endpoints"],
     slots={
+        "list_options": "Inside the form for a shopping list, for everyone.",
         "missing_items": "A shopping list with unmatched items, for everyone.",
         "shopping_list": "The form for a shopping list, for everyone.",
     },

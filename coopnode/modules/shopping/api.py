@@ -15,6 +15,7 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.modules.shopping import operations, views
+from coopnode.modules.shopping.cart_pricing import ListPricer
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.models import ShoppingList
@@ -25,7 +26,6 @@ from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchRespons
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation, SearchQuery
-from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import CoverageSchema
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import catalog
@@ -33,7 +33,9 @@ from coopnode.node.server.api.routing import bind_operation, no_store_json_respo
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import node_operation
+from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters
+from coopnode.shop.discounts.pricing import open_catalog
 from coopnode.shop.products.locations import look_up_location, parse_location
 
 
@@ -58,7 +60,7 @@ async def match_for_guest(node: NodeRuntime, request: ListMatchRequest) -> ListM
     """Return the offers that match a guest's shopping list."""
     catalog.require_coop(node)
     query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
-    return await _match(node, _to_shopping_list(request), query)
+    return await _match(node, _to_shopping_list(request), query, ask_partners=request.ask_partners)
 
 
 async def plan_for_guest(node: NodeRuntime, request: TripPlanRequest) -> TripPlanResponse:
@@ -72,7 +74,7 @@ async def match_for_member(node: NodeRuntime, request: MatchShoppingList) -> Lis
     """Return the other members' offers that match this member's shopping list."""
     shopping_list = await _load_member_list(node, request.text)
     query = SearchQuery(near=await _locate(node, request.near), excluded_seller=node.context.member_id)
-    return await _match(node, shopping_list, query)
+    return await _match(node, shopping_list, query, ask_partners=request.ask_partners)
 
 
 async def plan_for_member(node: NodeRuntime, request: PlanShoppingTrip) -> TripPlanResponse:
@@ -90,17 +92,29 @@ async def plan_for_member(node: NodeRuntime, request: PlanShoppingTrip) -> TripP
     return await _plan(node, request, shopping_list, trip, excluded_seller=node.context.member_id)
 
 
-async def _match(node: NodeRuntime, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
+async def _match(
+    node: NodeRuntime, shopping_list: ShoppingList, query: SearchQuery, *, ask_partners: bool
+) -> ListMatchResponse:
     shopping = node.services.get(ShoppingService)
     matches = await shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
+    if ask_partners:
+        matches = await shopping.ask_partners(matches)
     lines = tuple(map(views.serialize_line_match, matches))
-    coverage = await node.read(lambda tx: CatalogReader(tx, node.context, node.catalog_cache).get_coverage())
-    return ListMatchResponse(
-        lines=lines,
-        found=sum(line.found for line in lines),
-        coverage=msgspec.convert(coverage, CoverageSchema),
-        note=listing_lookup.get_outage_note(node),
-    )
+    note = listing_lookup.get_outage_note(node)
+
+    def build(tx: Transaction) -> ListMatchResponse:
+        reader = open_catalog(tx, node.context, node.catalog_cache, query.excluded_seller)
+        estimate = ListPricer(tx, node.context, reader, query.near).price_proposal(matches)
+        return ListMatchResponse(
+            lines=lines,
+            found=sum(line.found for line in lines),
+            seller_carts=estimate.seller_carts,
+            totals=estimate.totals,
+            coverage=msgspec.convert(reader.get_coverage(), CoverageSchema),
+            note=note,
+        )
+
+    return await node.read(build)
 
 
 async def _plan(
@@ -114,6 +128,8 @@ async def _plan(
     query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
     shopping = node.services.get(ShoppingService)
     matches = await shopping.match_list(shopping_list, query, customer_id=excluded_seller, departure=trip.departure)
+    if request.ask_partners:
+        matches = await shopping.ask_partners(matches)
     selected_mode = PlanningMode(request.mode)
     plans = await shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s, customer_id=excluded_seller)
     modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
@@ -156,7 +172,6 @@ def _to_trip_options(
         request.max_distance_m,
         request.max_minutes,
         request.budget_minor,
-        request.substitutes,
     )
 
 

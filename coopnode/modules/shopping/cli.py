@@ -16,6 +16,7 @@ from coopnode.modules.shopping import rpc_schemas
 from coopnode.modules.shopping.schemas import (
     ListCandidateSchema,
     ListLineSchema,
+    PartnerListingSchema,
     TripModeName,
     TripPlanSchema,
     TripPurchaseSchema,
@@ -24,6 +25,13 @@ from coopnode.modules.shopping.schemas import (
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
+
+_PARTNERS_OPTION = click.option(
+    "--partners/--no-partners",
+    "ask_partners",
+    default=True,
+    help="Ask partner co-ops about missing items, as by default.",
+)
 
 
 @click.group("shopping-list")
@@ -65,19 +73,35 @@ def set_preference(state: CliContext, line: str, only: tuple[str, ...], exclude:
 @add_command(shopping_list, "match", "shopping.txt", "saturday --near 47.05,8.30")
 @click.argument("file")
 @click.option("--near", default="", help="Your coordinates: 52.5163,13.3777.")
-def match_list(state: CliContext, file: str, near: str) -> None:
-    """Find sellers for the items in FILE.
+@_PARTNERS_OPTION
+def match_list(state: CliContext, file: str, near: str, *, ask_partners: bool) -> None:
+    """Propose a product for each item in FILE.
 
     FILE is a text or CSV file, - for stdin, or the name of a saved list.
     """
-    response = state.execute(rpc_schemas.MatchShoppingList(text=_load_list_text(state, file), near=near))
+    response = state.execute(
+        rpc_schemas.MatchShoppingList(text=_load_list_text(state, file), near=near, ask_partners=ask_partners)
+    )
     output.exit_if_json(response)
     output.print_table(
         ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
     )
     output.print_line(f"{response.found} of {output.pluralize(len(response.lines), 'item')} found.")
+    for order in response.seller_carts:
+        if order.total:
+            method = order.shipping_methods[order.selected_method]
+            output.print_line(f"{order.member_name}: {order.total.text}, including {method.fee.text} for {method.name}")
+    if response.totals:
+        output.print_line(f"Total: {' + '.join(total.text for total in response.totals)}")
     for line in response.lines:
-        _print_choices(line.raw, [product for product in line.products if product.number in line.choices])
+        products = {product.number: product for product in line.products}
+        if line.is_doubtful:
+            reasons = ("Your choice is unavailable.",) if line.is_stale else line.products[0].reasons
+            output.print_line(f"Check '{line.raw}': {' '.join(reasons)}")
+        _print_choices(
+            line.raw, [products[number] for number in (line.alternatives if line.is_doubtful else line.choices)]
+        )
+        _print_partner(line.raw, line.partner)
     if response.note:
         output.print_note(response.note)
 
@@ -108,7 +132,7 @@ def match_list(state: CliContext, file: str, near: str) -> None:
 @click.option("--max-km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
 @click.option("--max-minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
 @click.option("--budget", help="Maximum cost, including shipping.")
-@click.option("--substitutes", is_flag=True, help="Allow similar products to those that `match` shows.")
+@click.option("--substitutes", is_flag=True, help="No effect: only sellers and packs can change.")
 @click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this criterion.")
 @click.option(
     "--solver-time",
@@ -117,6 +141,7 @@ def match_list(state: CliContext, file: str, near: str) -> None:
     metavar="SECONDS",
     help="Search this long, then report whether a better plan could exist.",
 )
+@_PARTNERS_OPTION
 def plan_route(
     state: CliContext, file: str, *, max_km: int | None, budget: str | None, solver_time_s: int | None, **fields: Any
 ) -> None:
@@ -177,6 +202,12 @@ def print_plan(plan: TripPlanSchema) -> None:
     for item in plan.missing:
         output.print_line(f"Missing: {item.line}. {item.text}")
         _print_choices(item.line, item.choices)
+        _print_partner(item.line, item.partner)
+
+
+def _print_partner(line: str, partner: PartnerListingSchema | None) -> None:
+    if partner:
+        output.print_line(f"For '{line}', the partner co-op {partner.coop_name} has {partner.title}.")
 
 
 def _print_choices(line: str, choices: Sequence[ListCandidateSchema]) -> None:
@@ -191,14 +222,14 @@ def _print_choices(line: str, choices: Sequence[ListCandidateSchema]) -> None:
 def _print_items(items: Iterable[TripPurchaseSchema]) -> None:
     for item in items:
         replaces = f" (instead of {item.replaces})" if item.replaces else ""
-        output.print_line(f"   {item.quantity_text} {item.title}{replaces}, {item.cost.text}")
+        doubt = f" (check that it fits '{item.line}')" if item.is_doubtful else ""
+        output.print_line(f"   {item.quantity_text} {item.title}{replaces}, {item.cost.text}{doubt}")
 
 
 def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:
-    costs = [price.text for price in (plan.subtotal, plan.shipping, plan.added_tax) if price and price.minor]
     return (
         plan.mode.replace("_", " "),
-        " + ".join(costs),
+        plan.total.text if plan.total and plan.total.minor else "",
         f"{plan.distance_m / 1_000:.1f}",
         str(plan.duration_s // 60),
         str(len(plan.stops)),
@@ -207,18 +238,13 @@ def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:
 
 
 def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
-    product = min((item for item in line.products if item.is_acceptable), key=_get_cost_sort_key, default=None)
-    if product is None:
+    if not line.found:
         return line.raw, "choose below" if line.choices else "not available", "", "", "", ""
+    product = line.products[0]
     offer = product.offers[0]
     more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
     cost = "" if offer.cost is None else offer.cost.text
     return line.raw, offer.title, offer.quantity_text, cost, offer.member_name + more, product.number
-
-
-def _get_cost_sort_key(product: ListCandidateSchema) -> tuple[bool, int]:
-    cost = product.offers[0].cost
-    return cost is None, 0 if cost is None else cost.minor
 
 
 def _load_list_text(state: CliContext, file: str) -> str:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from coopnode.common.money import format_money
 from coopnode.modules.shopping import labels, trip_export
-from coopnode.modules.shopping.match_models import LineMatch, SellerOffer
+from coopnode.modules.shopping.cart_pricing import build_cart_item, build_trip_cart
+from coopnode.modules.shopping.match_models import SellerOffer
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.node.catalog.models import SearchLocation
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.cart.models import CartItem
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:
@@ -24,37 +25,29 @@ def get_geo_uri(place: SearchLocation) -> str:
     return f"geo:{','.join(trip_export.format_coordinates(place))}"
 
 
-def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
-    """Return the form fields that add the cheapest offer for each line of a shopping list to the cart."""
-    offers = (match.cheapest_product.best_offer for match in matches if match.cheapest_product is not None)
-    return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
+def format_cart_offer(offer: SellerOffer) -> str:
+    """Return an offer as member:quantity:sku, or "" if its price is on request."""
+    return "" if offer.cost_minor is None else _format_cart_item(build_cart_item(offer))
 
 
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
     """Return the form fields that add a shopping trip plan's items to the cart, with its shipping or pickup choices."""
-    shipping_fields = [
-        ("shipping_method", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
+    cart = build_trip_cart(plan)
+    return [
+        *(("shipping_method", f"{seller.hex()}:{name}") for seller, name in cart.shipping_methods.items()),
+        *(("add", _format_cart_item(item)) for item in cart.items),
     ]
-    shipping_sellers = {shipment.seller.member for shipment in plan.deliveries}
-    shipping_fields += [
-        ("shipping_method", f"{visit.seller.member}:{PICKUP_METHOD_NAME}")
-        for visit in plan.visits
-        if visit.seller.member not in shipping_sellers
-    ]
-    items = [item for visit in plan.visits for item in visit.items]
-    items += [item for shipment in plan.deliveries for item in shipment.items]
-    return [*shipping_fields, *(("add", _format_cart_item(item.offer, item.quantity)) for item in items)]
 
 
-def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
-    return f"{offer.listing['member']}:{quantity * (offer.pack.bulk_quantity or 1)}:{offer.listing['sku']}"
+def _format_cart_item(item: CartItem) -> str:
+    return f"{item.seller.hex()}:{item.quantity}:{item.sku}"
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
+    "cart_offer": format_cart_offer,
     "drawbacks": labels.describe_drawbacks,
     "geo_uri": get_geo_uri,
     "item_quantity": labels.format_item_quantity,
-    "list_cart_fields": get_list_cart_fields,
     "offer_quantity": labels.format_offer_quantity,
     "optimality_gap": format_optimality_gap,
     "plan_cart_fields": get_plan_cart_fields,

@@ -141,7 +141,7 @@ class _WordAlignment:
             index: word
             for index, word in enumerate(title.words)
             if index not in self._linked
-            and not (word.is_identifier or word.text in _NEUTRAL_WORDS or _is_packaging(title, index))
+            and not (word.is_identifier or word.text in _NEUTRAL_WORDS or is_packaging(title, index))
             and word.phrase.concepts.isdisjoint(_with_supertypes(line.head_concepts))
         }
         main = {index: word for index, word in extras.items() if word.role is WordRole.MAIN}
@@ -483,7 +483,7 @@ def _spell_main_part(text: ProductText) -> str:
     return "".join(word.text for word in text.words if word.role is WordRole.MAIN and not word.number)
 
 
-def _is_packaging(title: ProductText, index: int) -> bool:
+def is_packaging(title: ProductText, index: int) -> bool:
     """Return whether a word is like "bag" in "Onions 2 kg bag" and "Onions, bag", but not in "Tool bag"."""
     word = title.words[index]
     return (word.role is WordRole.DETAIL or bool(index and title.words[index - 1].number)) and find_unit(

@@ -1,18 +1,19 @@
 """Result types of matching shopping list lines against the catalog.
 
-A line matches several products, each with its sellers. The buyer and the planner decide which to buy and where.
+A line matches several products, each with its sellers. The best one is proposed, and the buyer confirms it.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.modules.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
-from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.listing_views import ExternalListing, ListingView
+from coopnode.node.catalog.search.tokenizer import fold_text, tokenize
 
-MAX_CHOICES = 4
+MAX_ALTERNATIVES = 3
 EXCLUSION_SIGN = "-"
 """Precedes a missing word that the line excludes, as in a search query."""
 
@@ -24,6 +25,10 @@ class LinePreference:
     only: frozenset[int] = frozenset()
     """The products to choose from. Empty means any that match."""
     exclude: frozenset[int] = frozenset()
+
+
+SKIP_LINE = LinePreference(only=frozenset({0}))
+"""Buy nothing for a line. No product has this number."""
 
 
 class MatchReason(StrEnum):
@@ -45,6 +50,10 @@ class MatchReason(StrEnum):
     OTHER_MEASURE = "other_measure"
     """It is sold by another measure, such as liters instead of kilograms."""
     SOLD_OUT = "sold_out"
+    OVERPRICED = "overpriced"
+    LOW_STOCK = "low_stock"
+    PACK_TOO_SMALL = "pack_too_small"
+    """It is a sample or a single portion."""
     PACK_TOO_LARGE = "pack_too_large"
     """The smallest purchase far exceeds the requested amount."""
     SIZE_UNKNOWN = "size_unknown"
@@ -54,6 +63,19 @@ class MatchReason(StrEnum):
     """The line asks for another pack size or length."""
     EXCLUDED = "excluded"
     """The buyer has excluded it."""
+
+
+_QUANTITY_DOUBTS = frozenset({MatchReason.OTHER_MEASURE, MatchReason.SIZE_UNKNOWN, MatchReason.LOW_STOCK})
+_PRODUCT_DOUBTS = frozenset(
+    {
+        MatchReason.UNCERTAIN,
+        MatchReason.OVERPRICED,
+        MatchReason.ATTRIBUTE_UNSTATED,
+        MatchReason.MISSING_WORDS,
+        MatchReason.PACK_TOO_SMALL,
+        MatchReason.PACK_TOO_LARGE,
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,19 +113,26 @@ class MatchedProduct:
     synonyms: tuple[str, ...] = ()
     """Synonyms that the product uses for words of the line."""
     is_acceptable: bool = False
-    """Whether the planner may buy it. Otherwise it is a substitute that only the buyer can choose."""
+    """Whether a plan may buy it: it is proposed or chosen, or is the proposed product in another pack."""
     is_plausible: bool = False
     """Whether it may be what the line names, so that it is worth asking about."""
+    fits: bool = False
+    """Whether it may be proposed; see `MatchScore.fits`."""
 
     @property
     def best_offer(self) -> SellerOffer:
         """The offer that is displayed for the product: the first of `offers`."""
         return self.offers[0]
 
+    @property
+    def can_be_chosen(self) -> bool:
+        """Whether it is in stock and the buyer has not excluded it."""
+        return {MatchReason.SOLD_OUT, MatchReason.EXCLUDED}.isdisjoint(self.reasons)
+
 
 @dataclass(frozen=True, slots=True)
 class LineMatch:
-    """A shopping list line with its matching products: those that the planner may buy first, then substitutes."""
+    """A shopping list line with its matching products: first the acceptable ones by cost, then the others by fit."""
 
     line: ShoppingListLine
     required: RequiredAmount
@@ -111,6 +140,8 @@ class LineMatch:
     preference: LinePreference = LinePreference()
     is_stale: bool = False
     """Whether the buyer's chosen products are unavailable and others are used instead."""
+    partner_listing: ExternalListing | None = None
+    """What a partner co-op sells for a missing line."""
 
     @property
     def acceptable_products(self) -> tuple[MatchedProduct, ...]:
@@ -118,25 +149,45 @@ class LineMatch:
         return tuple(product for product in self.products if product.is_acceptable)
 
     @property
-    def choices(self) -> tuple[MatchedProduct, ...]:
-        """The products to ask about. Empty if the line is settled or skipped, or if nothing like it is sold."""
-        ruled_out = {MatchReason.SOLD_OUT, MatchReason.EXCLUDED}
-        products = [product for product in self.products if ruled_out.isdisjoint(product.reasons)][:MAX_CHOICES]
-        is_open = not self.acceptable_products and any(product.is_plausible for product in products)
-        return tuple(products) if is_open else ()
+    def proposed_product(self) -> MatchedProduct | None:
+        """The preselected product. None if nothing fits or the line is skipped."""
+        return next(iter(self.acceptable_products), None)
 
     @property
-    def cheapest_product(self) -> MatchedProduct | None:
-        """The product shown for this line: the cheapest acceptable one, preferring those with a price."""
+    def is_missing(self) -> bool:
+        """Whether the buyer wants the line but nothing fits it."""
+        return self.proposed_product is None and self.preference != SKIP_LINE
 
-        def cost(product: MatchedProduct) -> tuple[bool, int]:
-            return product.best_offer.cost_minor is None, product.best_offer.cost_minor or 0
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether the buyer should check the proposed product or its quantity."""
+        if self.proposed_product is None:
+            return False
+        reasons = set(self.proposed_product.reasons)
+        if self.is_stale or reasons & _QUANTITY_DOUBTS:
+            return True
+        return MatchReason.CHOSEN not in reasons and bool(reasons & _PRODUCT_DOUBTS)
 
-        return min(self.acceptable_products, key=cost, default=None)
+    @property
+    def alternatives(self) -> tuple[MatchedProduct, ...]:
+        """The products to offer instead. If one seller would have every place, another seller gets an extra one."""
+        others = [item for item in self.products if item.can_be_chosen and item is not self.proposed_product]
+        if self.proposed_product:
+            others = list(filter(self._is_related, others))
+        # If the proposal is wrong, so are its other packs.
+        others.sort(key=lambda product: (not product.is_plausible, product.is_acceptable))
+        shown = others[:MAX_ALTERNATIVES]
+        sellers = {product.best_offer.listing["member"] for product in (*self.acceptable_products[:1], *shown)}
+        if len(sellers) == 1:
+            shown += [item for item in others if item.is_plausible and item.best_offer.listing["member"] not in sellers]
+        return tuple(shown[: MAX_ALTERNATIVES + 1])
 
-    def without_substitutes(self) -> LineMatch:
-        """Return the match with only the shown product, or with those that the buyer has selected."""
-        shown = self.cheapest_product
-        if shown is None or (self.preference.only and not self.is_stale):
-            return self
-        return replace(self, products=(shown,))
+    @property
+    def choices(self) -> tuple[MatchedProduct, ...]:
+        """The alternatives for a missing line that do not contradict it, so that the buyer may have meant one."""
+        return tuple(product for product in self.alternatives if product.is_plausible and self.is_missing)
+
+    def _is_related(self, product: MatchedProduct) -> bool:
+        """Search also finds gloves for "bike lock", by their category."""
+        title = fold_text(product.best_offer.listing["title"])
+        return product.is_plausible or any(word in title for word in tokenize(self.line.words))

@@ -1,4 +1,4 @@
-"""Ranking of candidate listings for a shopping list line, and the confidence of each match.
+"""Scoring of candidate listings for a shopping list line, and the confidence of each match.
 
 Search only retrieves the candidates; its scores are not used. This module does no I/O.
 """
@@ -6,9 +6,8 @@ Search only retrieves the candidates; its scores are not used. This module does 
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from coopnode.modules.shopping.listing_comparison import ListingComparison, compare_listing
 from coopnode.modules.shopping.product_kinds import weigh_kind
@@ -49,13 +48,11 @@ CONFIDENCE_WEIGHTS = {
     "wrong_unit": -3.0,
 }
 """Log-odds of each piece of evidence, set after a logistic regression on the lines of `benchmarks.list_purchases`."""
-MIN_CONFIDENCE = 75
-"""Below this, the buyer is asked."""
-MIN_CONFIDENCE_AMONG_MANY = 94
-"""The same if many of a seller's listings have all the words. The best of many guesses is often only lucky."""
-_MANY_LISTINGS = 6
-EQUIVALENCE_MARGIN = 0.35
-"""Listings whose log-odds differ by less fit equally well."""
+_SIGNS_OF_ANOTHER_PRODUCT = (
+    *("uncertain_head", "outside_name", "swapped_nouns", "complement", "mixed", "purpose", "singular", "variety"),
+    *("other_category", "wrong_aisle", "unplaced_mix", "wrong_unit"),
+)
+"""The evidence that a listing has a line's words but is something else."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +67,7 @@ class MatchScore:
     is_misplaced: bool = False
     """Whether its category is not where the product is expected, so that a better match may be elsewhere."""
 
-    min_confidence: int = MIN_CONFIDENCE
+    may_be_another_product: bool = False
 
     @property
     def is_plausible(self) -> bool:
@@ -78,9 +75,14 @@ class MatchScore:
         return self.by_code or not self.comparison.has_conflict
 
     @property
+    def fits(self) -> bool:
+        """Whether the listing may be proposed: it has all the words, and more speaks for it than against it."""
+        return self.by_code or (self.is_plausible and not self.comparison.doubts["missing_words"] and self.log_odds > 0)
+
+    @property
     def is_certain(self) -> bool:
-        """Whether the listing may be bought without asking. No other evidence makes up for a missing word."""
-        return self.by_code or (self.confidence >= self.min_confidence and not self.comparison.doubts["missing_words"])
+        """Whether the listing fits, and nothing suggests that the buyer should look twice."""
+        return self.by_code or (self.fits and not self.may_be_another_product)
 
     @property
     def confidence(self) -> int:
@@ -102,19 +104,16 @@ def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
         is_mix = features.get("extra_nouns") or features.get("flavor") == 1
         features["unplaced_mix"] = is_mix and not features["right_aisle"]
         log_odds = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in features.items() if value)
-        scores.append(MatchScore(comparison, math.inf if by_code else log_odds, by_code, bool(features["other_aisle"])))
+        scores.append(
+            MatchScore(
+                comparison,
+                math.inf if by_code else log_odds,
+                by_code,
+                is_misplaced=bool(features["other_aisle"]),
+                may_be_another_product=any(map(features.get, _SIGNS_OF_ANOTHER_PRODUCT)),
+            )
+        )
     return max(scores, key=lambda score: score.log_odds)
-
-
-def rank_listings(listings: Sequence[ListingView], scores: Sequence[MatchScore]) -> list[tuple[int, MatchScore]]:
-    """Return (index, final score) for each listing, best first. Ties keep the order of *listings*."""
-    pairs = [(listing.get("member"), score) for listing, score in zip(listings, scores, strict=True)]
-    matches = Counter(seller for seller, score in pairs if not score.comparison.doubts["missing_words"])
-    scores = [
-        score if matches[seller] < _MANY_LISTINGS else replace(score, min_confidence=MIN_CONFIDENCE_AMONG_MANY)
-        for seller, score in pairs
-    ]
-    return sorted(enumerate(scores), key=lambda item: -item[1].log_odds)
 
 
 def _has_code(listing: ListingView, text: str) -> bool:

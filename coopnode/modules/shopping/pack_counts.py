@@ -163,7 +163,7 @@ def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOp
         return PackOption(count or required.amount, source, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
-        pieces = _count_pieces(listing, required)
+        pieces = count_pieces(listing, required)
         weight = get_contents(listing)
         if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
             pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
@@ -246,7 +246,7 @@ def _count_units(listing: ListingView, required: RequiredAmount) -> int | None:
             return int(number) * named_unit.multiplier
     if required.unit in _CONTAINER_UNITS and (multipack := _MULTIPACK.search(title)):
         return max(int(multipack[1]), 1)
-    if required.unit in (_PAIR, _SHEET) and (pieces := _count_pieces(listing, required)) > 1:
+    if required.unit in (_PAIR, _SHEET) and (pieces := count_pieces(listing, required)) > 1:
         return pieces // 2 if required.unit == _PAIR else pieces
     is_bulk = required.amount >= _BULK_SHEETS or get_measure(listing) is BaseUnit.KILOGRAM
     return None if required.unit == _SHEET and is_bulk else 1
@@ -286,7 +286,7 @@ def _get_package_suffix_unit(name: str) -> str:
     return ""
 
 
-def _count_pieces(listing: ListingView, required: RequiredAmount) -> int:
+def count_pieces(listing: ListingView, required: RequiredAmount) -> int:
     """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
     contents = unit_prices.get_listing_amount(listing)
     if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:

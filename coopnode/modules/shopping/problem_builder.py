@@ -16,7 +16,7 @@ from msgspec import Struct, structs
 
 from coopnode.common import distances
 from coopnode.common.distances import GeoPointE7, TravelMatrix
-from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
+from coopnode.modules.shopping.match_models import SKIP_LINE, LineMatch, MatchedProduct, MatchReason, SellerOffer
 from coopnode.modules.shopping.planner import time_windows
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
@@ -80,8 +80,8 @@ class TripOptions(Struct, frozen=True):
     max_distance_m: int | None = None
     max_minutes: int | None = None
     budget_minor: int | None = None
-    allows_substitutes: bool = False
-    """Whether a plan may buy another acceptable product than the one shown for a line."""
+    postcode: str = ""
+    """Of the destination, if the buyer entered one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,8 +133,7 @@ def build_trip_problem(
     matches: Sequence[LineMatch], get_seller: Callable[[str], TripSeller], options: TripOptions, now: datetime
 ) -> TripProblem:
     """Build the planner's input from the matched lines of a shopping list. *now* is the local time at the start."""
-    if not options.allows_substitutes:
-        matches = [match.without_substitutes() for match in matches]
+    matches = [match for match in matches if match.preference != SKIP_LINE]
     currency = _choose_currency(matches)
     plannable: list[LineMatch] = []
     choices: list[list[tuple[MatchedProduct, SellerOffer]]] = []
@@ -167,7 +166,9 @@ def build_trip_problem(
             chosen.append((product, seller_offer))
     travel, places, points = _build_travel_matrix(options, sellers)
     home = options.end or options.start
-    shipping_terms = tuple(tuple(_iter_reachable_methods(seller, home, currency)) for seller in sellers)
+    shipping_terms = tuple(
+        tuple(_iter_reachable_methods(seller, home, options.postcode, currency)) for seller in sellers
+    )
     shops = tuple(
         _build_shop(seller, place, methods, departure)
         for seller, place, methods in zip(sellers, places, shipping_terms, strict=True)
@@ -295,7 +296,9 @@ def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, S
         cost = offer.cost_minor or 0
         costs[member] = min(cost, costs.get(member, cost))
     median = sorted(costs.values())[len(costs) // 2]
-    return ItemDemand(match.required.amount, _PENALTY_FACTOR * median + _BASE_PENALTY_MINOR)
+    # Kilograms say nothing about a number of bottles, so such a product is bought once.
+    amount = 1 if MatchReason.OTHER_MEASURE in candidates[0][0].reasons else match.required.amount
+    return ItemDemand(amount, _PENALTY_FACTOR * median + _BASE_PENALTY_MINOR)
 
 
 def _build_travel_matrix(
@@ -325,11 +328,13 @@ def _build_shop(
     return PlannerShop(place, windows, SERVICE_TIME_S, deliveries)
 
 
-def _iter_reachable_methods(seller: TripSeller, home: SearchLocation | None, currency: str) -> Iterator[ShippingTerms]:
+def _iter_reachable_methods(
+    seller: TripSeller, home: SearchLocation | None, postcode: str, currency: str
+) -> Iterator[ShippingTerms]:
     distance_m = None
     if home is not None and seller.place is not None:
         ends = (GeoPointE7(place.lat_e7, place.lon_e7) for place in (home, seller.place))
         distance_m = distances.haversine_m(*ends)
     for method in seller.shipping_terms:
-        if method.currency == currency and method.can_ship_to(distance_m, "", seller.country):
+        if method.currency == currency and method.can_ship_to(distance_m, "", seller.country, postcode or None):
             yield method

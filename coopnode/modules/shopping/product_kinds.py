@@ -9,8 +9,9 @@ import re
 from functools import lru_cache
 
 from coopnode.common.units import BaseUnit
-from coopnode.modules.shopping.pack_counts import get_measure
-from coopnode.modules.shopping.product_text import analyze_text
+from coopnode.modules.shopping.listing_comparison import is_packaging
+from coopnode.modules.shopping.pack_counts import RequiredAmount, count_pieces, get_measure
+from coopnode.modules.shopping.product_text import WordRole, analyze_text
 from coopnode.node.catalog.categories.classifier import LIST_SEPARATOR, classify_listing, list_category_paths
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.search.synonyms import load_thesaurus
@@ -48,6 +49,31 @@ def are_different_kinds(listing: ListingView, other: ListingView) -> bool:
     if aisles and other_aisles:
         return aisles.isdisjoint(other_aisles)
     return {get_measure(listing), get_measure(other)} == {BaseUnit.LITER, BaseUnit.KILOGRAM}
+
+
+def differ_only_in_pack(listing: ListingView, other: ListingView) -> bool:
+    """Return whether two listings name the same thing, like "Wheat flour 1 kg" and "Flour, wheat, 500 g"."""
+    words = _list_product_words(listing)
+    other_words = _list_product_words(other)
+    if words.keys() != other_words.keys() or are_different_kinds(listing, other):
+        return False
+    # Only a remark after a comma may move. Milk chocolate is not chocolate milk, nor "with nuts" "without nuts".
+    movable = {text for text in words if {words[text], other_words[text]} == {WordRole.MAIN, WordRole.DETAIL}}
+    fixed = [[item for item in title.items() if item[0] not in movable] for title in (words, other_words)]
+    return fixed[0] == fixed[1]
+
+
+def _list_product_words(listing: ListingView) -> dict[str, WordRole]:
+    """Return the words of a title in order, without those for the pack. Other sizes stay: "3.5 %", "M8 x 40"."""
+    title = analyze_text(listing["title"], listing.get("language", "")[:2].lower())
+    piece_count = str(count_pieces(listing, RequiredAmount(1)))
+    words = {}
+    for index, word in enumerate(title.words):
+        is_count = word.text == piece_count and not word.label.startswith("x ")
+        is_contents = word.number and word.text.endswith(("g", "ml")) and not word.label.endswith("mg")
+        if not (is_count or is_contents or is_packaging(title, index)):
+            words[word.text] = word.role
+    return words
 
 
 def get_aisles(listing: ListingView) -> set[str]:

@@ -96,6 +96,7 @@ class MatchShoppingList(RpcRequest[schemas.ListMatchResponse], tag="shopping_lis
     text: str
     near: str = ""
     """Coordinates, or a town with members."""
+    ask_partners: bool = True
 
 
 class PlanShoppingTrip(RpcRequest[schemas.TripPlanResponse], tag="shopping_list.plan"):
@@ -117,3 +118,4 @@ class PlanShoppingTrip(RpcRequest[schemas.TripPlanResponse], tag="shopping_list.
     substitutes: bool = False
     criteria: tuple[str, ...] = ()
     solver_time_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0
+    ask_partners: bool = True

@@ -12,6 +12,7 @@ from msgspec import Meta, field
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
 from coopnode.node.catalog.product_api_schemas import ProductId
 from coopnode.node.catalog.schemas import CoverageSchema, PriceSchema
+from coopnode.shop.cart.schemas import SellerCartSchema
 
 MAX_LIST_CHARS = 50_000
 MAX_SOLVER_S = 30
@@ -43,6 +44,9 @@ class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
         tuple[Annotated[str, Meta(max_length=100)], ...],
         Meta(max_length=20, description="Voted criteria that sellers must meet."),
     ] = ()
+    ask_partners: Annotated[bool, describe_field("Whether to send the words of missing lines to partner co-ops.")] = (
+        True
+    )
 
 
 TripModeName = Literal["best", "cheapest", "shortest", "fewest_stops", "delivered"]
@@ -74,7 +78,7 @@ class TripPlanRequest(ListMatchRequest, frozen=True, kw_only=True):
     max_minutes: MaxMinutes | None = None
     budget_minor: MaxBudgetMinor | None = None
     substitutes: Annotated[
-        bool, describe_field("Whether a line may be filled with any acceptable product, not only the cheapest.")
+        bool, describe_field("Ignored. A plan may change the seller or the pack, but never the product.")
     ] = False
     solver_time_s: Annotated[
         int,
@@ -110,6 +114,14 @@ class ListCandidateSchema(ApiResponse, frozen=True, kw_only=True):
     offers: Annotated[tuple[ListOfferSchema, ...], describe_field("The cheapest offers, best first.")]
 
 
+class PartnerListingSchema(ApiResponse, frozen=True, kw_only=True):
+    """What a partner co-op sells for a missing line. It is ordered on the partner's site."""
+
+    coop_name: str
+    title: str
+    path: Annotated[str, describe_field("Of its page on this site.")]
+
+
 class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
     """A shopping list line with its matches."""
 
@@ -121,8 +133,11 @@ class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
         tuple[ProductId, ...], describe_field("If any, nothing is bought until `preferences` picks one.")
     ]
     is_stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
-    products: tuple[ListCandidateSchema, ...]
-    cart_item: Annotated[str, describe_field("What to buy, as member:quantity:sku. Empty if nothing is.")] = ""
+    products: Annotated[tuple[ListCandidateSchema, ...], describe_field("If `found`, the first is proposed.")]
+    cart_item: Annotated[str, describe_field("The proposal, as member:quantity:sku. Show it before buying.")] = ""
+    is_doubtful: Annotated[bool, describe_field("Whether the buyer should check the proposal or its quantity.")] = False
+    alternatives: Annotated[tuple[ProductId, ...], describe_field("The `products` to offer instead, best first.")] = ()
+    partner: PartnerListingSchema | None = None
 
 
 class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):
@@ -130,6 +145,10 @@ class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):
 
     lines: tuple[ListLineSchema, ...]
     found: Count
+    seller_carts: Annotated[
+        tuple[SellerCartSchema, ...], describe_field("The proposal as a cart, with shipping fees.")
+    ] = ()
+    totals: Annotated[tuple[PriceSchema, ...], describe_field("That cart's total in each currency.")] = ()
     coverage: CoverageSchema
     note: Annotated[str, describe_field("Human-readable note if this node holds only part of the catalog.")]
 
@@ -143,7 +162,8 @@ class TripPurchaseSchema(ApiResponse, frozen=True, kw_only=True):
     quantity: int
     quantity_text: str
     cost: PriceSchema
-    replaces: Annotated[str | None, describe_field("For a substitute, the title of the line's cheapest product.")]
+    replaces: Annotated[str | None, describe_field("For another pack, the title of the proposed one.")]
+    is_doubtful: Annotated[bool, describe_field("Whether the buyer should check it.")] = False
 
 
 class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
@@ -180,6 +200,7 @@ class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
     choices: Annotated[tuple[ListCandidateSchema, ...], describe_field("The products to pick from.")]
     is_partial: Annotated[bool, describe_field("Whether the item is partly covered.")]
     text: str
+    partner: PartnerListingSchema | None = None
 
 
 class OptimalityGapSchema(ApiResponse, frozen=True, kw_only=True):
@@ -203,7 +224,9 @@ class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
     mode: TripModeName
     subtotal: PriceSchema | None
     shipping: PriceSchema | None
-    added_tax: Annotated[PriceSchema | None, describe_field("On net prices, at the rates of each shop's own place.")]
+    added_tax: Annotated[PriceSchema | None, describe_field("On net prices.")]
+    deposit: PriceSchema | None = None
+    total: Annotated[PriceSchema | None, describe_field("As the cart will show it.")] = None
     distance_m: Count
     duration_s: Count
     departure: LocalTimeText

@@ -1,6 +1,6 @@
 """Shopping list matching and trip planning for the web pages, API and CLI.
 
-Lists are never stored, logged or forwarded. A list is searched a few lines at a time so that it does not delay other
+Lists are never stored or logged. A list is searched a few lines at a time so that it does not delay other
 searches. Planning runs in a separate process.
 """
 
@@ -8,16 +8,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from functools import cache, cached_property, partial
-
-from msgspec.structs import replace
 
 from coopnode.common.clients import current_client
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import ClientUsage, Quota
-from coopnode.modules.shopping.added_tax import AddedTaxEstimator
+from coopnode.modules.shopping import recipe_lines
+from coopnode.modules.shopping.cart_pricing import ListPricer
 from coopnode.modules.shopping.match_models import LineMatch
+from coopnode.modules.shopping.match_scoring import score_listing
 from coopnode.modules.shopping.matching import ShoppingListMatcher
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.optimality import assess_optimality
@@ -45,6 +46,8 @@ MAX_QUEUED_LISTS = 20
 """Each list takes up to two seconds of CPU time. Further requests get a 503."""
 MAX_CONCURRENT_SOLVERS = 2
 """Concurrent exact solver runs. Each occupies a core for the requested time."""
+MAX_PARTNER_LINES = 5
+"""Missing lines of one list that partner co-ops are asked about."""
 SELECTED_MODE_BUDGET_MS = 250
 """Planning time for the requested mode."""
 OTHER_MODE_BUDGET_MS = 60
@@ -94,6 +97,13 @@ class ShoppingService(ModuleService[NodeRuntime]):
                     )
         return matches
 
+    async def ask_partners(self, matches: Sequence[LineMatch]) -> list[LineMatch]:
+        """Return the matches with what partner co-ops sell for the first missing lines. Only their words are sent."""
+        missing = [index for index, match in enumerate(matches) if match.is_missing][:MAX_PARTNER_LINES]
+        answers = await asyncio.gather(*(self._add_partner_listing(matches[index]) for index in missing))
+        by_index = dict(zip(missing, answers, strict=True))
+        return [by_index.get(index, match) for index, match in enumerate(matches)]
+
     async def plan_trip(
         self,
         matches: Sequence[LineMatch],
@@ -125,17 +135,27 @@ class ShoppingService(ModuleService[NodeRuntime]):
                 trip_problem, plan, assess_optimality(trip_problem, plan, has_solver=is_solver_available())
             )
 
-        def add_tax(tx: Transaction) -> dict[PlanningMode, ShoppingTrip]:
-            estimator = AddedTaxEstimator(tx, self.node.context, customer_id)
-            return {key: replace(plan, added_tax_minor=estimator.estimate_trip(plan)) for key, plan in plans.items()}
+        def price(tx: Transaction) -> dict[PlanningMode, ShoppingTrip]:
+            catalog = open_catalog(tx, self.node.context, self.node.catalog_cache, customer_id)
+            pricer = ListPricer(tx, self.node.context, catalog, trip.end or trip.start, trip.postcode)
+            return {key: pricer.price_trip(plan) for key, plan in plans.items()}
 
-        return await self.node.read(add_tax)
+        return await self.node.read(price)
 
     async def stop(self) -> None:
         """Stop the processes that plan shopping trips."""
         if self._warmup_task is not None:
             await asyncio.gather(self._warmup_task, return_exceptions=True)
         await asyncio.gather(*(planner.close() for planner in (self._planner, *self._solvers)))
+
+    async def _add_partner_listing(self, match: LineMatch) -> LineMatch:
+        line = recipe_lines.to_product_line(match.line)
+        readings = [line.code] if line.code else recipe_lines.list_readings(line)
+        for service in self.node.services if readings else ():
+            for result in await service.search_external_listings(readings[0]):
+                if (await asyncio.to_thread(score_listing, readings, result.listing)).fits:
+                    return replace(match, partner_listing=result)
+        return match
 
     async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, solver_time_s: int) -> PurchasePlan:
         """Plan a shopping trip with the exact solver, which also bounds how far from optimal the plan is.

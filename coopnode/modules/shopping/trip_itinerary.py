@@ -35,8 +35,8 @@ class TripItem(Struct, frozen=True):
 
     @property
     def replaced_product(self) -> MatchedProduct | None:
-        """The product that was shown for the line, if this item is a substitute for it."""
-        shown = self.match.cheapest_product
+        """The product that was shown for the line, if this item is another pack of it."""
+        shown = self.match.proposed_product
         return None if shown is None or self.offer in shown.offers else shown
 
 
@@ -95,11 +95,12 @@ class ShoppingTrip(Struct, frozen=True):
     """None if the exact solver was not run."""
     added_tax_minor: int = 0
     """On net prices."""
+    deposit_minor: int = 0
 
     @property
     def paid_minor(self) -> int:
         """The total paid to the shops."""
-        return self.goods_minor + self.delivery_minor + self.added_tax_minor
+        return self.goods_minor + self.delivery_minor + self.deposit_minor + self.added_tax_minor
 
     def is_same_trip(self, other: ShoppingTrip) -> bool:
         """Return whether both plans buy the same goods in the same way, possibly in the opposite direction."""

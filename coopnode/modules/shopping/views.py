@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.modules.shopping import labels, schemas
-from coopnode.modules.shopping.filters import get_list_cart_fields
+from coopnode.modules.shopping.filters import format_cart_offer
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
@@ -27,7 +27,10 @@ def serialize_line_match(match: LineMatch) -> schemas.ListLineSchema:
         choices=tuple(str(product.number) for product in match.choices),
         is_stale=match.is_stale,
         products=tuple(_serialize_product(product, match.required) for product in match.products),
-        cart_item=dict(get_list_cart_fields([match])).get("add", ""),
+        cart_item=format_cart_offer(match.proposed_product.best_offer) if match.proposed_product else "",
+        is_doubtful=match.is_doubtful,
+        alternatives=tuple(str(product.number) for product in match.alternatives),
+        partner=_serialize_partner(match),
     )
 
 
@@ -38,6 +41,8 @@ def serialize_trip(trip: ShoppingTrip) -> schemas.TripPlanSchema:
         subtotal=PriceSchema.from_minor(trip.goods_minor, trip.currency) if trip.currency else None,
         shipping=PriceSchema.from_minor(trip.delivery_minor, trip.currency) if trip.currency else None,
         added_tax=PriceSchema.from_minor(trip.added_tax_minor, trip.currency) if trip.currency else None,
+        deposit=PriceSchema.from_minor(trip.deposit_minor, trip.currency) if trip.currency else None,
+        total=PriceSchema.from_minor(trip.paid_minor, trip.currency) if trip.currency else None,
         distance_m=trip.distance_m,
         duration_s=trip.duration_s,
         departure=trip.departure.isoformat(timespec="minutes"),
@@ -76,11 +81,18 @@ def serialize_trip(trip: ShoppingTrip) -> schemas.TripPlanSchema:
                 choices=tuple(_serialize_product(product, item.match.required) for product in item.match.choices),
                 is_partial=item.is_partial,
                 text=labels.describe_unfulfilled(item),
+                partner=_serialize_partner(item.match),
             )
             for item in trip.unfulfilled
         ),
         optimality=None if trip.optimality is None else _serialize_optimality(trip.optimality, trip.currency),
     )
+
+
+def _serialize_partner(match: LineMatch) -> schemas.PartnerListingSchema | None:
+    if (result := match.partner_listing) is None:
+        return None
+    return schemas.PartnerListingSchema(coop_name=result.coop_name, title=result.listing["title"], path=result.path)
 
 
 def _serialize_optimality(report: OptimalityReport, currency: str) -> schemas.OptimalityGapSchema:
@@ -130,5 +142,6 @@ def _serialize_item(item: TripItem) -> schemas.TripPurchaseSchema:
         quantity=item.quantity,
         quantity_text=labels.format_item_quantity(item),
         cost=PriceSchema.from_minor(item.price_minor, require_price(item.offer.listing)["currency"]),
+        is_doubtful=item.match.is_doubtful,
         replaces=None if item.replaced_product is None else item.replaced_product.best_offer.listing["title"],
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NotRequired, TypedDict, cast
+from typing import NamedTuple, NotRequired, TypedDict, cast
 
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.search.ranking import ScoreComponent
@@ -77,3 +77,12 @@ def to_priced_record(listing: ListingView) -> ListingRecord:
     """Return a listing with its displayed price in the form that the pricing rules read."""
     price = require_price(listing)
     return cast(ListingRecord, {**listing, "images": [], "price_minor": price["minor"], "currency": price["currency"]})
+
+
+class ExternalListing(NamedTuple):
+    """A listing of another co-op."""
+
+    coop_name: str
+    listing: ListingView
+    path: str
+    """Of its page on this site."""

@@ -11,7 +11,7 @@ from aiohttp.typedefs import Handler
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.features import Module, Providers, get_modules
-from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.listing_views import ExternalListing, ListingView
 from coopnode.node.state.host import NodeHost
 from coopnode.node.storage import StorageError, Transaction
 
@@ -45,6 +45,10 @@ class ModuleService(Generic[NodeT_co]):
     async def find_external_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Return a listing from outside the co-op that it shows to buyers, who can therefore report it."""
         return None
+
+    async def search_external_listings(self, text: str) -> list[ExternalListing]:
+        """Return a few listings from outside the co-op for a search text, or none if that would take long."""
+        return []
 
     def list_hosted_members(self) -> Mapping[bytes, DataDirectory]:
         """Return the other members whose data is on this machine. Unlike the rest, it runs on a worker thread."""

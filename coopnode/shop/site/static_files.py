@@ -27,6 +27,7 @@ STATIC_FILES = {
     "chooser.css": "text/css",
     "chooser.js": "text/javascript",
     "embed.js": "text/javascript",
+    "list.css": "text/css",
     "list.js": "text/javascript",
     "passkeys.js": "text/javascript",
 }

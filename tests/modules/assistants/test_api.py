@@ -163,7 +163,7 @@ async def test_uncertain_line_is_a_choice(shop: RunningNode) -> None:
     plan = await call(shop, "plan_shopping_list", text=text, choices={line["key"]: line["choices"][0]["id"]})
     assert plan["orders"][0]["subtotal"]["amount"] == 5_670 + 265
     gone = await call(shop, "plan_shopping_list", text="gouda", choices={plan["lines"][0]["key"]: "1"})
-    assert (gone["lines"][0]["status"], gone["continue_url"]) == ("needs_choice", None)
+    assert gone["lines"][0]["is_doubtful"]
 
 
 async def test_permalink_changes_nothing_and_earns_no_commission(shop: RunningNode) -> None:

@@ -291,3 +291,19 @@ async def test_which_agreements_apply(pair: Partnership) -> None:
     assert "".join(agreement.coop_id.hex()[0] for agreement in parameters.list_agreements(state)) == "87654321"
     with pytest.raises(InvalidInputError, match="8 partners"):
         parameters.check_value(state, f"partner_{other[:32]}", f"{other} {url}")
+
+
+async def test_shopping_list_says_what_a_partner_has(pair: Partnership) -> None:
+    assert await pair.get_status() == "active"
+    form = {"text": "rye flour\n2 honey"}
+    path = "/api/v1/shopping-lists/match"
+    assert 'name="partners"' in (await pair.north.get("/list")).text
+    await pair.north.request("POST", "/list", data=form)
+    await pair.north.request("POST", path, json=form | {"ask_partners": False})
+    assert pair.count_searches() == 0
+    partner = (await pair.north.request("POST", path, json=form)).json()["lines"][1]["partner"]
+    assert (partner["coop_name"], pair.count_searches()) == ("South", 1)
+    assert "Heather honey" in (await pair.north.get(partner["path"])).text
+    assert (
+        f'href="{partner["path"]}"' in (await pair.north.request("POST", "/list", data=form | {"partners": "1"})).text
+    )

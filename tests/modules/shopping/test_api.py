@@ -103,11 +103,11 @@ async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeyp
     assert "Too many routes are being optimized" in response.json()["detail"]
 
 
-@pytest.mark.parametrize("body", [b"", b"[]", b"{}", b'{"text": 1}', b'{"text": ""}', b'{"text": "x", "near": "here"}'])
-async def test_invalid_body_returns_400(shop: RunningNode, body: bytes) -> None:
-    response = await shop.request("POST", "/api/v1/shopping-lists/match", data=body, headers=JSON)
-    assert response.status == 400
-    assert "Invalid request body" in response.json()["detail"]
+async def test_invalid_body_returns_400(shop: RunningNode) -> None:
+    for body in [b"", b"[]", b"{}", b'{"text": 1}', b'{"text": ""}', b'{"text": "x", "near": "here"}']:
+        response = await shop.request("POST", "/api/v1/shopping-lists/match", data=body, headers=JSON)
+        assert response.status == 400
+        assert "Invalid request body" in response.json()["detail"]
 
 
 async def test_non_json_content_type_is_rejected(shop: RunningNode) -> None:

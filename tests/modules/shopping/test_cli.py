@@ -59,6 +59,7 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         output = member.invoke("shopping-list", "match", file).stdout
         assert "2 of 3 items found." in output
         assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
+        assert "Total: 8.74 EUR" in output
         assert "The Mill" not in output
         unclear = member.write_file("zorbled soap\n", "unclear.txt")
         for command in ("match", "plan"):

@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pytest
 
-from coopnode.modules.shopping.match_scoring import MatchScore, rank_listings, score_listing
+from coopnode.modules.shopping.match_scoring import MatchScore, score_listing
 from coopnode.node.catalog.listing_views import ListingView
 
 pytestmark = pytest.mark.quick
@@ -140,7 +140,7 @@ def test_plain_product_and_common_category_rank_first() -> None:
         {"title": "Tamarillos", "category": ["Fruit"]},
     ]
     scores = [score_listing(["tamarillos"], listing) for listing in listings]
-    assert [index for index, _ in rank_listings(listings, scores)] == [3, 2, 1, 0]
+    assert sorted(range(4), key=lambda index: -scores[index].log_odds) == [3, 2, 1, 0]
 
 
 @pytest.mark.parametrize(

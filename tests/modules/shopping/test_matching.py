@@ -61,9 +61,9 @@ def test_different_size_is_only_a_substitute(shops: ShoppingScenario) -> None:
     assert shopping_labels.describe_reasons(match.products[0]) == ["The description does not mention “x 50”."]
 
 
-def test_different_unit_is_only_a_substitute(shops: ShoppingScenario) -> None:
+def test_different_unit_is_doubtful(shops: ShoppingScenario) -> None:
     match = shops.match("soap", kilos(2))
-    assert match.acceptable_products == ()
+    assert match.is_doubtful
     assert MatchReason.OTHER_MEASURE in match.products[0].reasons
 
 
@@ -115,8 +115,8 @@ def test_purchase_quantity_is_formatted(
     shops: ShoppingScenario, words: str, required: LineQuantity, expected: str
 ) -> None:
     match = shops.match(words, required)
-    assert match.cheapest_product is not None
-    assert shopping_labels.format_offer_quantity(match.cheapest_product.best_offer, match.required) == expected
+    assert match.proposed_product is not None
+    assert shopping_labels.format_offer_quantity(match.proposed_product.best_offer, match.required) == expected
 
 
 @pytest.mark.parametrize(
@@ -143,7 +143,8 @@ def test_reasons_mention_synonym_and_unstated_attribute(multilingual_shops: Shop
 def test_sellers_are_matched_across_languages(multilingual_shops: ShoppingScenario) -> None:
     assert {
         product.best_offer.listing["member_name"]
-        for product in multilingual_shops.match_text("oat milk").acceptable_products
+        for product in multilingual_shops.match_text("oat milk").products
+        if product.fits
     } == {
         "Village Shop",
         "Dorfladen",

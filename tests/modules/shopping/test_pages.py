@@ -15,9 +15,12 @@ from coopnode.modules.shopping import service as shopping
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.pages import trips
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support.admin_session import log_in_admin
+from tests.support.guest_browser import GuestBrowser
 from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.sample_coop import create_default_coop
+from tests.support.shop_setup import priced
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
@@ -48,59 +51,56 @@ def checkbox_values(page: HtmlPage, name: str, *, checked: bool = False) -> list
 async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
     assert "2 of 3 items found" in page.text
-    assert "Estimated total: €14.18" in page.text, "two bags of flour and two boxes of bolts"
+    assert "Total €14.18" in page.text, "two bags of flour and two boxes of bolts"
     assert "Hexagon bolt M8 x 40, box of 50" in page.text
     assert "Currently unavailable" in page.text
     assert shopping_models.decode_list_link(encoded_list(page)) == ShoppingList(SHOPPING_LIST)
 
 
-async def test_selection_is_kept_with_the_list(shop: RunningNode) -> None:
+def read_form(page: HtmlPage) -> dict[str, str]:
+    """Return what a browser would submit without any change."""
+    fields = [
+        field for tag, field in page.tags if tag == "input" and (field.get("type") == "hidden" or "checked" in field)
+    ]
+    return {str(field["name"]): str(field["value"]) for field in fields}
+
+
+async def test_only_changes_are_kept_with_the_list(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    shown = checkbox_values(page, "selected0")
-    checked = checkbox_values(page, "selected0", checked=True)
-    assert len(checked) == 2, "the large bag exceeds the requested amount"
-    last = shown[-1]
-    fields = {"shown0": " ".join(shown), "preselected0": " ".join(checked), "selected0": last}
-    chosen = parse_page(await post_list(shop, list=encoded_list(page), **fields))
-    assert checkbox_values(chosen, "selected0", checked=True) == [last]
+    assert encoded_list(parse_page(await post_list(shop, **read_form(page)))) == encoded_list(page)
+    (sack,) = (value for value in checkbox_values(page, "pick0") if value.endswith(":w25"))
+    chosen = parse_page(await post_list(shop, **read_form(page) | {"pick0": sack, "pick1": "0"}))
+    assert "€25.00 for 1 of 2 items" in parse_page(await post_list(shop, "/list/plan", **read_form(chosen))).text
     again = parse_page(await post_list(shop, list=encoded_list(chosen), text="milk\n1 kg wheat flour"))
-    assert checkbox_values(again, "selected1", checked=True) == [last], "the selection also applies to an edited list"
-    assert "€25.00" in again.text
+    assert checkbox_values(again, "pick1", checked=True) == [sack], "the choice also applies to an edited list"
 
 
-async def test_unchanged_selection_is_not_saved(shop: RunningNode) -> None:
-    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    checked = " ".join(checkbox_values(page, "selected0", checked=True))
-    fields = {"shown0": " ".join(checkbox_values(page, "selected0")), "preselected0": checked, "selected0": checked}
-    assert (
-        shopping_models.decode_list_link(
-            encoded_list(parse_page(await post_list(shop, list=encoded_list(page), **fields)))
-        ).preferences
-        == {}
-    )
+async def test_cart_gets_what_was_shown_at_the_total_that_was_shown(shop: RunningNode) -> None:
+    await shop.publish(priced("juice", "Apple juice 1 l", 200, weight_g=1_500, deposit_minor=25))
+    await shop.node.execute(SetShippingMethod("Parcel", 490, "EUR", weight_rates=((5_000, 890),)))
+    await shop.node.execute(SetShippingMethod("Bike", 100, "EUR", within_m=5_000, weight_rates=((5_000, 300),)))
+    text = "3 l apple juice\n1 l apple juice"
+    proposal = parse_page(await post_list(shop, text=text))
+    assert "incl. €8.90 shipping" in proposal.text
+    response = await shop.request("POST", "/api/v1/shopping-lists/match", json={"text": text})
+    assert response.json()["totals"][0]["minor"] == 4 * 225 + 890
+    plan = parse_page(await post_list(shop, "/list/plan", text=text, near=TRIP["near"], mode="delivered"))
+    await shop.publish(priced("new", "Apple juice 1 l", 100))
+    for page, path, total in ((proposal, "/cart/list", "€17.90"), (plan, "/cart", "€12.00")):
+        guest = GuestBrowser(shop)
+        await guest.post(path, read_form(page))
+        assert [(item.sku, item.quantity) for item in guest.cart.items] == [("juice", 4)]
+        assert total in page.text
+        assert total in (await guest.page("/cart")).text
 
 
-async def test_selecting_all_clears_the_selection(shop: RunningNode) -> None:
-    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    shown = " ".join(checkbox_values(page, "selected0"))
-    first = shown.split()[0]
-    pinned = parse_page(
-        await post_list(shop, list=encoded_list(page), shown0=shown, preselected0=shown, selected0=first)
-    )
-    assert len(shopping_models.decode_list_link(encoded_list(pinned)).preferences) == 1
-    free = parse_page(
-        await post_list(shop, list=encoded_list(pinned), shown0=shown, preselected0=first, selected0=shown)
-    )
-    assert shopping_models.decode_list_link(encoded_list(free)).preferences == {}
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
-async def test_list_can_be_uploaded_as_a_file(shop: RunningNode, encoding: str) -> None:
-    form = aiohttp.FormData({"text": ""})
-    form.add_field("file", "2 kg wheat flour\ncrème brûlée".encode(encoding), filename="list.txt")
-    page = parse_page(await shop.request("POST", "/list", data=form))
-    assert "1 of 2 items found" in page.text
-    assert "crème brûlée" in page.text
+async def test_list_can_be_uploaded_as_a_file(shop: RunningNode) -> None:
+    for encoding in ["utf-8", "utf-8-sig", "utf-16", "cp1252"]:
+        form = aiohttp.FormData({"text": ""})
+        form.add_field("file", "2 kg wheat flour\ncrème brûlée".encode(encoding), filename="list.txt")
+        page = parse_page(await shop.request("POST", "/list", data=form))
+        assert "1 of 2 items found" in page.text
+        assert "crème brûlée" in page.text
 
 
 async def test_invalid_list_shows_form_error(shop: RunningNode) -> None:
@@ -149,9 +149,8 @@ TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "departure": "2027-03-12
 async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, "/list/plan", **TRIP))
     assert "2 stops" in page.text
-    assert "€14.18 for 2 of 3 items" in page.text, "the products that the list page showed"
-    assert "instead of" not in page.text
-    assert len(checkbox_values(page, "substitutes")) == 1
+    assert "€14.38 for 2 of 3 items" in page.text, "the more expensive pack is on the route"
+    assert "instead of Wheat flour" in page.text
     modes = [fields["value"] for tag, fields in page.tags if tag == "button" and fields.get("name") == "mode"]
     assert modes == ["best", "delivered"], "the four plans with pickups are equal"
     for mode in ("Best overall", "Cheapest", "Delivery only"):
@@ -162,9 +161,8 @@ async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     assert "printer toner" in page.text
     fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, max_stops="1", mode="cheapest"))
     assert "1 stop, " in fewer.text
-    flexible = parse_page(await post_list(shop, "/list/plan", **TRIP, substitutes="1"))
-    assert "€14.38 for 2 of 3 items" in flexible.text, "the more expensive flour is on the route"
-    assert "instead of Wheat flour" in flexible.text
+    soap = parse_page(await post_list(shop, "/list/plan", **TRIP | {"text": "2 kg soap"}))
+    assert "€4.50 for all items" in soap.text, "one bottle, not one for each gram"
 
 
 @pytest.mark.skipif(not is_solver_available(), reason="OR-Tools is not installed: pip install '.[planner]'")
@@ -190,6 +188,14 @@ async def test_missing_solver_is_reported(shop: RunningNode, monkeypatch: pytest
     assert "install OR-Tools" in parse_page(await member.post_form("/list/plan", **TRIP, optimize="1")).text
 
 
+@pytest.mark.parametrize(("country", "unit"), [("US", "mi"), ("DE", "km")])
+def test_distance_limit_is_in_the_sites_unit(monkeypatch: pytest.MonkeyPatch, country: str, unit: str) -> None:
+    monkeypatch.setattr(trips, "get_country", lambda: country)
+    assert trips.TripForm({}, ()).distance_unit == unit
+    for name, meters in (("max_mi", 16_093), ("max_km", 10_000)):
+        assert trips.TripForm({name: "10"}, ()).to_trip(None, None, "USD").max_distance_m == meters
+
+
 def test_budget_is_in_major_currency_units() -> None:
     form = trips.TripForm({"budget": "5000"}, ())
     assert [form.to_trip(None, None, currency).budget_minor for currency in ("EUR", "JPY")] == [500_000, 5_000]
@@ -213,15 +219,12 @@ async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
     assert "Shop from a list" in parse_page(await shop.get("/list/plan")).text, "JavaScript submits the URL fragment"
 
 
-@pytest.mark.parametrize(
-    ("field", "expected"),
-    [
+async def test_invalid_trip_shows_form_error(shop: RunningNode) -> None:
+    for field, expected in [
         ({"near": "Atlantis"}, "We could not find “Atlantis”"),
         ({"departure": "soon"}, "in this form: 2027"),
         ({"max_stops": "few"}, "whole numbers"),
         ({"max_km": "0"}, "whole numbers"),
         ({"text": " "}, "Enter the items you need"),
-    ],
-)
-async def test_invalid_trip_shows_form_error(shop: RunningNode, field: dict[str, str], expected: str) -> None:
-    assert expected in parse_page(await post_list(shop, "/list/plan", **TRIP | field), 400).text
+    ]:
+        assert expected in parse_page(await post_list(shop, "/list/plan", **TRIP | field), 400).text

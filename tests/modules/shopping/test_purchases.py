@@ -1,4 +1,4 @@
-"""Tests for what a plan buys for a line, in a shop whose cheaper products have similar titles."""
+"""Tests for what is proposed for a line, in a shop whose cheaper products have similar titles."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.modules.shopping.match_models import LinePreference, MatchReason
+from coopnode.modules.shopping.product_kinds import differ_only_in_pack
 from tests.modules.shopping.builders import ShoppingScenario, open_scenario
 from tests.support.web_harness import LocalCoop, listing_record
 
@@ -27,6 +28,8 @@ STOCK = {
         *("Chili flakes 40 g", "Roquefort 150 g", "Semi skimmed milk 1 l", "Brush for pools", "Wooden brush"),
         *("Roofing nail 1 kg", "Rivet 4 mm, box", "Grommet (250 per bag)", "Toy shovel"),
         *("Raspberries 125 g", "Corn flakes cereal 500 g"),
+        *("Ginger Organic Min 150g", "Zesto Kombucha Ginger 330ml", "Zesto Kombucha Ginger 750ml"),
+        *("Aloe Handwash 250ml", "Family Bar Soap 4x100g", "Bar Soap 100g", "Olive Bar Soap 100g"),
         *(f"{kind} wrench" for kind in ("Basin", "Strap", "Torque", "Impact", "Lug", "Crowfoot")),
     ),
     "es": ("Dulce de leche 400 g", "Leche entera 1 l"),
@@ -131,7 +134,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ("cornflakes", 1, "Corn flakes cereal 500 g"),
         ("Pflanzenmagarine", 1, "Pflanzenmargarine 500 g"),
         ("2 filets de poulet", 1, "Filets de poulet x2"),
-        ("Honig", 1, "Waldhof Flüssiger Honig 500g"),
+        ("Honig", 1, "Honey 250 g"),
         ("6 Äpfel", 1, "Apfel Elstar 1kg"),
         ("2 butter", 2, "Butter 250 g"),
         ("3 packs deck screws", 3, "3 in. Deck Screws (5 lb.-Pack)"),
@@ -144,7 +147,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
     ],
 )
 def test_plan_buys_what_the_line_names(store: ShoppingScenario, text: str, quantity: int, title: str) -> None:
-    (product,) = store.match_text(text).without_substitutes().acceptable_products
+    (product,) = store.match_text(text).acceptable_products
     assert [(offer.quantity, offer.listing["title"]) for offer in product.offers] == [(quantity, title)]
 
 
@@ -190,67 +193,105 @@ def test_converted_amount_is_marked_as_an_estimate(store: ShoppingScenario) -> N
         ("40 rivets", "Rivet"),
         ("20 grommets", "Grommet"),
         ("shovel", "Toy shovel"),
+        ("ginger", ""),
         ("Zorba", "Zorba"),
-        ("wrench", ""),
         ("Gorgonzola", "Roquefort"),
         ("chili powder", "Chili flakes"),
         ("Zinkcreme", "Zinksalbe"),
     ],
 )
-def test_doubtful_line_buys_one_pack_after_a_choice(store: ShoppingScenario, text: str, title: str) -> None:
+def test_doubtful_line_stands_out_and_buys_one_pack(store: ShoppingScenario, text: str, title: str) -> None:
     match = store.match_text(text)
-    assert match.acceptable_products == ()
-    chosen = store.match_line(match.line, LinePreference(only=frozenset({match.choices[0].number})))
+    assert match.is_doubtful or match.choices
+    chosen = store.match_line(
+        match.line, LinePreference(only=frozenset({(match.proposed_product or match.choices[0]).number}))
+    )
     (product,) = chosen.acceptable_products
     assert product.best_offer.listing["title"].startswith(title)
     assert (product.best_offer.quantity, chosen.choices) == (1, ())
 
 
 @pytest.mark.parametrize(
-    ("text", "honest", "title", "sku", "price_minor"),
-    [("honey", "Wildflower honey 500 g", "Honey", "1", 9_000), ("A4 paper", "A4 paper", "Postcard", "A4-paper", 300)],
+    ("text", "title"), [("ginger", "Ginger Organic Min 150g"), ("hand soap", "Aloe Handwash 250ml")]
 )
-def test_seller_cannot_capture_a_line_with_a_title_or_code(
-    tmp_path: Path, text: str, honest: str, title: str, sku: str, price_minor: int
-) -> None:
+def test_other_meaning_is_one_tap_away(store: ShoppingScenario, text: str, title: str) -> None:
+    assert title in [product.best_offer.listing["title"] for product in store.match_text(text).alternatives]
+
+
+RIVALS = {
+    "Honey": 9_000,
+    "Wildflower honey 500 g": 400,
+    "Postcard": 300,
+    "A4 paper": 400,
+    "Sugar 1 g": 5,
+    "Sugar 500 g": 105,
+    "Sugar 1 kg": 205,
+    "Sugar 25 kg": 2_000,
+    "Brown sugar 500 g": 100,
+    "Milk 10 ml": 5,
+    "Milk 1 l": 105,
+    "Saffron 1 g": 500,
+    "Saffron 100 g": 30_000,
+    **{
+        f"{brand} Ground Coffee 250g": 400 - len(brand)
+        for brand in ("Alvaro", "Bellmont", "Corvin", "Darlow", "Elmira", "Galdo")
+    },
+}
+
+
+@pytest.fixture(scope="module", params=[1, 3], ids=["one seller", "three sellers"])
+def rivals(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario]:
     def create_rivals(path: Path) -> LocalCoop:
         coop = LocalCoop(path)
-        first, second = coop.create("First", "Second")
-        first.publish_records([listing_record("0", honest, price_minor=400, currency="EUR")])
-        second.publish_records([listing_record(sku, title, price_minor=price_minor, currency="EUR")])
+        shops = coop.create(*("First", "Second", "Third")[: request.param])
+        records = [
+            listing_record("A4-paper" if title == "Postcard" else str(index), title, price_minor=price, currency="EUR")
+            for index, (title, price) in enumerate(RIVALS.items())
+        ]
+        for index, shop in enumerate(shops):
+            shop.publish_records(records[index :: len(shops)])
         coop.sync()
         return coop
 
-    with open_scenario(tmp_path, create_rivals) as shops:
-        assert [product.best_offer.listing["title"] for product in shops.match_text(text).choices] == [honest, title]
+    with open_scenario(tmp_path_factory.mktemp("rivals"), create_rivals) as scenario:
+        yield scenario
 
 
 @pytest.mark.parametrize(
-    ("text", "titles", "bought"),
+    ("text", "titles"),
     [
-        ("sugar", ("Sugar 1 g", "Sugar 500 g", "Sugar 1 kg"), "Sugar 500 g"),
-        ("2 packs of sugar", ("Sugar 1 g", "Sugar 500 g", "Sugar 1 kg"), "Sugar 500 g"),
-        ("1 g sugar", ("Sugar 1 g", "Sugar 1 kg"), "Sugar 1 g"),
-        ("sugar", ("Sugar 1 kg", "Sugar 25 kg"), "Sugar 1 kg"),
-        ("sugar", ("Sugar 1 g", "White sugar 1 kg"), None),
-        ("milk", ("Milk 10 ml", "Milk 1 l"), None),
-        ("saffron", ("Saffron 1 g", "Saffron 5 g"), "Saffron 1 g"),
-        ("saffron", ("Saffron 1 g", "Saffron 100 g"), None),
+        ("ground coffee", ["Bellmont Ground Coffee 250g"]),
+        ("sugar", ["Sugar 500 g", "Sugar 1 kg", "Sugar 25 kg"]),
+        ("1 g sugar", ["Sugar 1 g"]),
+        ("milk", ["Milk 1 l"]),
+        ("saffron", ["Saffron 1 g", "Saffron 100 g"]),
+        ("A4 paper", ["A4 paper"]),
     ],
 )
-def test_tiny_pack_does_not_win_by_price(
-    tmp_path: Path, text: str, titles: tuple[str, ...], bought: str | None
-) -> None:
-    def create_rivals(path: Path) -> LocalCoop:
-        coop = LocalCoop(path)
-        shops = coop.create("First", "Second")
-        for index, title in enumerate(titles):
-            record = listing_record(str(index), title, price_minor=5 + 100 * index, currency="EUR")
-            shops[index > 0].publish_records([record])
-        coop.sync()
-        return coop
+def test_one_product_is_proposed_in_suitable_packs(rivals: ShoppingScenario, text: str, titles: list[str]) -> None:
+    match = rivals.match_text(text)
+    assert [product.best_offer.listing["title"] for product in match.acceptable_products] == titles
+    assert not match.is_doubtful
 
-    with open_scenario(tmp_path, create_rivals) as scenario:
-        product = (match := scenario.match_text(text)).cheapest_product
-        assert (product.best_offer.listing["title"] if product else None) == bought
-        assert len(match.choices) == (0 if bought else 2)
+
+def test_bare_title_at_a_high_price_is_marked(rivals: ShoppingScenario) -> None:
+    match = rivals.match_text("honey")
+    assert match.is_doubtful
+    assert match.alternatives[0].best_offer.listing["title"] == "Wildflower honey 500 g"
+
+
+@pytest.mark.parametrize(
+    ("title", "other", "is_same"),
+    [
+        ("Wheat flour 1 kg", "Flour, wheat, 2 lb bag", True),
+        ("Bolt M8 x 40, box of 50", "Bolt M8 x 40, box of 100", True),
+        ("Bolt M8 x 40, box of 50", "Bolt M8 x 50, box of 40", False),
+        ("Milk 3.5% 1 l", "Milk 1.5% 1 l", False),
+        ("Vitamin C 500 mg", "Vitamin C 100 mg", False),
+        ("Milk chocolate", "Chocolate milk", False),
+        ("Chocolate with nuts", "Chocolate without nuts", False),
+        ("Tomatoes", "Sun-dried tomatoes", False),
+    ],
+)
+def test_plan_may_change_only_the_pack(title: str, other: str, is_same: bool) -> None:
+    assert differ_only_in_pack({"title": title}, {"title": other}) is is_same

@@ -15,7 +15,7 @@ KNOWN_FAILURES = {
 }
 """Lines that match incorrectly. Each corpus was written before its lines were first tried."""
 ASKED = {"Apfelsaft", "3 Stangen Lauch", "black bin liners", "chèvre", "dried pasta", "raisins"}
-"""Lines whose product is the first choice of a question."""
+"""Lines whose product comes first, but need not be preselected."""
 
 
 @pytest.mark.parametrize("table", KNOWN_FAILURES)
@@ -34,5 +34,5 @@ def _is_correct(case: SynonymCase, shops: ShoppingScenario) -> bool:
 
 
 def _best_title(match: LineMatch) -> str:
-    products = match.choices if match.line.raw in ASKED else match.acceptable_products
+    products = match.products if match.line.raw in ASKED else match.acceptable_products
     return products[0].best_offer.listing["title"] if products else ""

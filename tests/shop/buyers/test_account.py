@@ -136,9 +136,11 @@ async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: Runnin
     await gil.sign_in(GIL)
     await eve.sign_in(EVE)
     number = (await gil.post("/list", form)).text.partition('name="pick0" value="')[2].partition('"')[0]
-    await gil.post("/list", form | {"pick0": number})
+    await gil.post("/cart/list", form | {"pick0": number})
+    await gil.post("/cart/list", form | {"pick0": "0"})  # skipping it once is not remembered
+    await eve.post("/list", form | {"pick0": number, "preview": "1"})
     assert "1 of 1 item found" in (await gil.post("/list", form)).text
-    assert "Which one do you mean?" in (await eve.post("/list", form)).text
+    assert "No exact match" in (await eve.post("/list", form)).text
 
 
 async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: LocalCoop, shop: RunningNode) -> None:

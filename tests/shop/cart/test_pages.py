@@ -227,16 +227,9 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     )
 
 
-async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> None:
+async def test_plans_can_be_added_to_the_cart(shop: RunningNode) -> None:
     guest = GuestBrowser(shop)
     members = await member_ids(shop)
-    matches = parse_page(await guest.post("/list", {"text": "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"}))
-    added = [
-        (str(field["name"]), str(field["value"])) for field in input_elements(matches) if field.get("name") == "add"
-    ]
-    assert len(added) == 2
-    await guest.post("/cart", added)
-    assert {item.seller.hex() for item in guest.cart.items} == {members[MILL], members[HARDWARE]}
     planned = parse_page(await guest.post("/list/plan", {"text": "1.5 kg potatoes", "near": "47.005, 8.305"}))
     fields = [
         (str(field["name"]), str(field["value"]))

@@ -237,23 +237,21 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
     node = node_with_supplier
     member = await log_in_admin(node)
     page = parse_page(await member.post_form("/list", text="flour"))
-    numbers = {str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "selected0"}
+    picks = [str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "pick0"]
     encoded_list = next(
         str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "list"
     )
-    first = min(numbers)
-    selection = {"shown0": " ".join(numbers), "preselected0": " ".join(numbers), "selected0": first}
-    await member.post_form("/list", list=encoded_list, **selection)
+    await member.post_form("/list", list=encoded_list, pick0=picks[1])
 
     again = parse_page(await member.post_form("/list", text="salt\nFLOUR"))
     ticked = [
         field["value"]
         for tag, field in again.tags
-        if tag == "input" and field.get("name") == "selected1" and "checked" in field
+        if tag == "input" and field.get("name") == "pick1" and "checked" in field
     ]
-    assert ticked == [first], "a saved selection applies to every list"
+    assert ticked == [picks[1]], "a saved selection applies to every list"
     guest = parse_page(await node.request("POST", "/list", data={"text": "flour", "form": member.form}))
-    assert len([field for tag, field in guest.tags if tag == "input" and "checked" in field]) == 2, (
+    assert [field["value"] for tag, field in guest.tags if tag == "input" and "checked" in field] == [picks[0]], (
         "but not to other users"
     )
 

@@ -1,4 +1,4 @@
-"""Shopping list pages for guests and members: enter a list, view matches and choose products.
+"""Shopping list pages for guests and members: enter a list, check the proposal and confirm it.
 
 Lists are not stored. All state is encoded in a form field and round-trips through the browser, so no login is needed.
 """
@@ -6,7 +6,6 @@ Lists are not stored. All state is encoded in a form field and round-trips throu
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -17,22 +16,25 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.shopping import models, operations
-from coopnode.modules.shopping.added_tax import AddedTaxEstimator
-from coopnode.modules.shopping.match_models import LineMatch, LinePreference
+from coopnode.modules.shopping.cart_pricing import ListPricer
+from coopnode.modules.shopping.match_models import SKIP_LINE, LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.node.catalog.listing_views import require_price
 from coopnode.node.catalog.models import SearchQuery
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.middleware import fair_queue
 from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.cart.pages.cart import load_cart, parse_cart_item, save_cart
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth
 from coopnode.shop.site.admin.forms import FormErrors
-from coopnode.shop.site.rendering import find_customer_id, render_page
+from coopnode.shop.site.frames import get_referral
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.rendering import CART_PATH, find_customer_id, render_page
 
 PATH = "/list"
 MultiForm = Mapping[str, Sequence[str]]
@@ -49,7 +51,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         return await render_list_form(services, request, PATH)
 
     async def show_matches(request: web.Request) -> web.Response:
-        """Show the offers that match a shopping list.
+        """Show the proposal for a shopping list.
 
         The form supplies the list as `text`, as a `file`, or as an encoded `list` that includes the buyer's product
         choices.
@@ -65,20 +67,39 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         except NodeError as error:
             return await render_list_form(services, request, PATH, form, error)
 
+        asks_partners = "partners" in form and "preview" not in form
+        if asks_partners:
+            fair_queue.release_slot(request)  # the buyer's other pages must not wait for a partner
+            matches = await node.services.get(ShoppingService).ask_partners(matches)
+
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "shopping_list": shopping_list,
                 "encoded_list": models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
-                "totals": _sum_cheapest_offers(matches, AddedTaxEstimator(tx, node.context, catalog.customer_id)),
+                "estimate": ListPricer(tx, node.context, catalog).price_proposal(matches),
+                "asks_partners": asks_partners,
                 "coverage": catalog.get_coverage(),
                 "note": listing_lookup.get_outage_note(node),
             }
 
         return await render_page(node, request, "shop/list_matches.html", build)
 
-    return [web.get(PATH, show_list_form), web.post(PATH, show_matches)]
+    async def confirm_list(request: web.Request) -> web.Response:
+        """Add the selected offers to the cart. The list is not matched again, so they are the ones that were shown."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form = await read_multi_form(request)
+        await read_list(services, request, form)  # remembers the choices
+        picks = (_get_text(form, f"pick{index}").partition(":")[2] for index in range(models.MAX_LIST_ITEMS))
+        items = [parse_cart_item(text) for text in picks if text]
+        cart = (await load_cart(node, request)).add_items(items, referrer=get_referral(request, node.context))
+        return await save_cart(
+            node, request, cart, see_other(CART_PATH, done="added") if items else see_other(CART_PATH)
+        )
+
+    # The cart's cookie is sent only to paths below the cart's.
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.post(f"{CART_PATH}/list", confirm_list)]
 
 
 async def read_list(services: WebServices, request: web.Request, form: MultiForm) -> ShoppingList:
@@ -93,8 +114,13 @@ async def read_list(services: WebServices, request: web.Request, form: MultiForm
     else:
         return shopping_list
     keys = [models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)]
-    # Choices that only came with someone else's link are not the buyer's own.
-    if changed := [key for index, key in enumerate(keys) if _read_choice(form, index) is not None]:
+    # Choices that only came with someone else's link are not the buyer's own. A skip is for one list only.
+    changed = [
+        key
+        for index, key in enumerate(keys)
+        if _read_choice(form, index) and shopping_list.preferences[key] != SKIP_LINE
+    ]
+    if changed and "preview" not in form:
         await node.write(operations.save_preferences, shopping_list, changed, account_id)
     saved = await node.read(operations.load_preferences, account_id)
     preferences = {key: saved[key] for key in keys if key in saved} | dict(shopping_list.preferences)
@@ -141,30 +167,16 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
 
 
 def _read_choice(form: MultiForm, index: int) -> LinePreference | None:
-    """Return what the buyer has chosen for a line, or None if they changed nothing."""
-    picked, shown, selected, preselected = (
-        _get_product_numbers(form, f"{name}{index}") for name in ("pick", "shown", "selected", "preselected")
-    )
-    if picked or not shown or selected == preselected:
-        return LinePreference(picked) if picked else None
-    return LinePreference() if preselected and selected == shown else LinePreference(selected, shown - selected)
+    """Return what the buyer has chosen for a line, or None if they changed nothing.
+
+    A pick is "product:member:quantity:sku", or 0 for `SKIP_LINE`.
+    """
+    number = _get_text(form, f"pick{index}").partition(":")[0]
+    is_valid = number.isascii() and number.isdigit() and len(number) <= 20 and int(number) < 2**64
+    if not is_valid or number == _get_text(form, f"proposed{index}"):
+        return None
+    return LinePreference(only=frozenset({int(number)}))
 
 
 def _get_text(form: MultiForm, name: str) -> str:
     return form[name][0] if name in form else ""
-
-
-def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
-    """Return the product IDs in the form field `name`, which may be repeated."""
-    tokens = " ".join(form.get(name, ())).split()[: models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
-    return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
-
-
-def _sum_cheapest_offers(matches: Sequence[LineMatch], tax: AddedTaxEstimator) -> Counter[str]:
-    """Return the cost of a shopping list at the cheapest offers, in minor units per currency."""
-    offers = [match.cheapest_product.best_offer for match in matches if match.cheapest_product]
-    sums = tax.estimate((offer, offer.quantity) for offer in offers)
-    for offer in offers:
-        if offer.cost_minor is not None:
-            sums[require_price(offer.listing)["currency"]] += offer.cost_minor
-    return sums

@@ -13,10 +13,12 @@ from aiohttp import web
 from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, get_country
+from coopnode.common.measures import DISTANCE
 from coopnode.common.money import currency_exponent
 from coopnode.common.schemas import Json
 from coopnode.modules.shopping import models, trip_export
+from coopnode.modules.shopping.match_models import SKIP_LINE
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.pages.lists import MultiForm, read_list, read_multi_form, render_list_form
 from coopnode.modules.shopping.planner.problem import PlanningMode
@@ -33,6 +35,7 @@ from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters
+from coopnode.shop.cart.models import ShoppingCart
 from coopnode.shop.products import maps
 from coopnode.shop.products.locations import LocationLookup, look_up_location
 from coopnode.shop.products.maps import MapMarker
@@ -43,11 +46,11 @@ PATH = "/list/plan"
 GUEST_SOLVER_S = 10
 """Exact solver time allowed for a guest."""
 FIELDS = (
-    *("near", "end", "departure", "vehicle", "substitutes"),
-    *("max_stops", "max_km", "max_minutes", "budget", "mode", "optimize"),
+    *("near", "end", "departure", "vehicle"),
+    *("max_stops", "max_km", "max_mi", "max_minutes", "budget", "mode", "optimize"),
 )
 """The trip form's fields, other than criteria."""
-_MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_minutes": 1_440, "budget": 1_000_000}
+_MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_mi": 600, "max_minutes": 1_440, "budget": 1_000_000}
 
 
 class TripForm(Struct, frozen=True):
@@ -70,19 +73,30 @@ class TripForm(Struct, frozen=True):
         """The selected optimization goal for the shopping trip."""
         return next((mode for mode in PlanningMode if mode.value == self["mode"]), PlanningMode.BEST)
 
+    @property
+    def destination(self) -> str:
+        """Where deliveries go, as entered."""
+        return self["end"] or self["near"]
+
+    @property
+    def distance_unit(self) -> str:
+        """The unit in which the site shows distances, unless a link has brought a limit in the other one."""
+        return next((unit for unit in ("km", "mi") if self[f"max_{unit}"]), DISTANCE.get_unit(get_country()))
+
     def to_trip(self, start: SearchLocation | None, end: SearchLocation | None, currency: str) -> TripOptions:
         """Parse the trip, with its budget in `currency`. Raises InvalidInputError for a bad time or number."""
         limits = {name: self._parse_limit(name) for name in _MAX_LIMITS}
+        max_distance = limits[f"max_{self.distance_unit}"]
         return TripOptions(
             start,
             end,
             opening_hours.parse_local_time(self["departure"]) if self["departure"] else None,
             next((vehicle for vehicle in TravelVehicle if vehicle.value == self["vehicle"]), TravelVehicle.CAR),
             limits["max_stops"],
-            None if limits["max_km"] is None else limits["max_km"] * 1_000,
+            None if max_distance is None else round(max_distance * DISTANCE.sizes[self.distance_unit]),
             limits["max_minutes"],
             None if limits["budget"] is None else limits["budget"] * 10 ** currency_exponent(currency),
-            bool(self["substitutes"]),
+            ShoppingCart(near=self.destination).destination_postcode,
         )
 
     def to_query_string(self, departure: str) -> str:
@@ -105,6 +119,7 @@ class _PlannedTrips(Struct, frozen=True):
     options: TripOptions
     plans: Mapping[PlanningMode, ShoppingTrip]
     selected: ShoppingTrip
+    item_count: int
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -131,7 +146,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             return {
                 "encoded_list": models.encode_list_link(planned.shopping_list),
                 "trip_form": trip_form,
-                "item_count": len(planned.shopping_list.parse_lines()),
+                "item_count": planned.item_count,
                 "departure": departure,
                 "query_string": trip_form.to_query_string(departure),
                 "plan_groups": _group_equal_plans(planned.plans, selected),
@@ -173,7 +188,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         matches = await service.match_list(shopping_list, query, customer_id=customer_id, departure=trip.departure)
         solver_time_s = GUEST_SOLVER_S if trip_form["optimize"] else 0
         plans = await service.plan_trip(matches, trip, trip_form.mode, solver_time_s, customer_id=customer_id)
-        return _PlannedTrips(shopping_list, start, trip, plans, plans[trip_form.mode])
+        item_count = sum(match.preference != SKIP_LINE for match in matches)
+        return _PlannedTrips(shopping_list, start, trip, plans, plans[trip_form.mode], item_count)
 
     return [
         web.get(PATH, show_list_form),

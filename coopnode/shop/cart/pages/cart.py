@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from urllib.parse import unquote
 
 from aiohttp import web
@@ -107,7 +108,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         else:
             form = parse_form(request.rel_url.raw_query_string.encode())
         chosen = (text for text in form.texts.get("add", ()) if text not in ("", "none"))
-        items = [_parse_item(text) for text in cart_models.check_item_count(chosen)]
+        items = [parse_cart_item(text) for text in cart_models.check_item_count(chosen)]
         quantity = form.get_text("quantity")
         if quantity and len(items) == 1:
             items = [CartItem(items[0].seller, items[0].sku, parse_quantity_input(quantity))]
@@ -115,6 +116,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         via = cart_models.parse_referral(form.get_text("via")) or get_referral(request, node.context)
         return_params = {} if via is None or DOMAIN_STOREFRONT_KEY in request else {"via": str(via)}
         cart = (await load_cart(node, request)).add_items(items, shipping_methods, via)
+        if near := form.get_text("near").strip()[:100]:  # a planned delivery may depend on it
+            cart = replace(cart, near=near)
         path = form.get_text("return_path")
         response = see_other(unquote(path)) if path else see_other(rendering.CART_PATH, done="added", **return_params)
         return await save_cart(node, request, cart, response)
@@ -130,7 +133,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             rows = cart_models.check_item_count(
                 zip(form.texts.get("item", ()), form.texts.get("quantity", ()), strict=False)
             )
-            items = [_parse_item(text, parse_quantity_input(quantity)) for text, quantity in rows if text != removed]
+            items = [
+                parse_cart_item(text, parse_quantity_input(quantity)) for text, quantity in rows if text != removed
+            ]
             removed_code = form.get_text("remove_code")
             shipping_methods = {**before.shipping_methods, **parse_shipping_methods(form.to_dict())}
             fields = {name: form.get_text(name).strip()[:100] for name in ("near", "country", "region", "postcode")}
@@ -216,7 +221,7 @@ async def prepare_payment(node: NodeRuntime, request: web.Request, response: web
 # Form parsing
 
 
-def _parse_item(text: str, quantity: Quantity | None = None) -> CartItem:
+def parse_cart_item(text: str, quantity: Quantity | None = None) -> CartItem:
     """Parse member:quantity:sku. Raises InvalidInputError."""
     member, _unused, rest = text.partition(":")
     quantity_text, _unused, sku = rest.partition(":")

@@ -14,6 +14,29 @@ if (listForm && /^[\w-]+$/.test(encodedList)) {
   listForm.submit();
 }
 
+// Renews a proposal's totals after each choice. If that fails, the "Update total" button stays.
+const proposal = document.querySelector("form.proposal");
+let latestPreview;
+proposal?.addEventListener("change", async ({ target }) => {
+  if (target.type !== "radio") return;
+  const body = new URLSearchParams([...new FormData(proposal), ["preview", "1"]]);
+  latestPreview = body;
+  const html = await fetch(proposal.action, { method: "POST", body })
+    .then((response) => response.text())
+    .catch(() => "");
+  const page = new DOMParser().parseFromString(html, "text/html");
+  if (latestPreview !== body || !page.getElementById("total")) return;
+  for (const part of proposal.querySelectorAll("[data-priced]")) {
+    part.replaceChildren(...page.getElementById(part.id).childNodes);
+  }
+  for (const radio of proposal.querySelectorAll("[type=radio]")) radio.defaultChecked = radio.checked;
+  // Saving, editing and sharing the list keep the choices.
+  for (const field of document.querySelectorAll("form:not(.proposal) [name=list]")) {
+    field.value = page.querySelector("[name=list]").value;
+  }
+  document.getElementById("share").href = page.getElementById("share").getAttribute("href");
+});
+
 const plan = document.querySelector("[data-plan]");
 if (plan) {
   // The form's path has the prefix of a hosted shop.
