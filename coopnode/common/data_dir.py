@@ -62,6 +62,8 @@ class DataDirectory:
         self.columns = path / "columns.json"
         self.layouts = path / "confirmed-layouts"
         self.runtime_file = path / "control.json"
+        self.log = path / "node.log"
+        """The output of the latest `coopnode run --detach`."""
         self.single_copy = path / "single-copy"
         self.incoming = path / "incoming"
         self.other_copies = path / "other-copies"

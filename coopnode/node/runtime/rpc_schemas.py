@@ -86,12 +86,34 @@ class SyncReport(Struct):
     is_catch_up_finished: bool
     """Whether every contacted peer has responded or failed."""
     is_in_sync: bool
+    is_searchable: bool = True
+    """Whether the search index has all that this sync has fetched."""
 
 
 class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
     """Return the progress of the latest sync with peers that a user requested."""
 
     permission = Permission.SETTINGS_READ
+
+
+class CatalogDelivery(Struct):
+    """Which connected peers have a version of this member's public catalog. Partial replicas are not asked."""
+
+    version: tuple[int, int] | None
+    """Epoch and revision, or None while changes await publication."""
+    obstacle: str = ""
+    """Why they do, if the node knows."""
+    reached: list[str] = []
+    lagging: list[str] = []
+    """Both have the members' names."""
+
+
+class GetCatalogDelivery(RpcRequest[CatalogDelivery], tag="sync.delivery"):
+    """Ask the connected peers whether they have stored a version of this member's catalog."""
+
+    permission = Permission.SETTINGS_READ
+    version: tuple[int, int] | None = None
+    """By default the latest."""
 
 
 # Peers

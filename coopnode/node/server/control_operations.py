@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
+from itertools import compress
 from typing import Any
 
 import msgspec
@@ -10,6 +12,7 @@ import msgspec
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.node.catalog import barcode_lookup
+from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import SearchListings
 from coopnode.node.catalog.schemas import ListingSearchResponse
 from coopnode.node.catalog.search_service import SearchService
@@ -18,7 +21,7 @@ from coopnode.node.governance.members.rpc_schemas import CreatedInvitation, Crea
 from coopnode.node.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.p2p.ballot_confirmation import confirm_ballots
 from coopnode.node.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
-from coopnode.node.p2p.sync.manual_sync import OnDemandSync
+from coopnode.node.p2p.sync.manual_sync import OnDemandSync, has_stored
 from coopnode.node.runtime import rpc_schemas
 from coopnode.node.runtime.actors import Actor
 from coopnode.node.runtime.ballot_catch_up import fetch_export_records
@@ -33,6 +36,8 @@ from coopnode.node.server.monitoring.readiness import ReadinessChecker
 from coopnode.node.server.monitoring.request_metrics import RequestMetrics
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.shutdown import ShutdownController
+from coopnode.protocol.catalog.head import StreamVersion
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 
 
 class ControlOperations:
@@ -48,6 +53,8 @@ class ControlOperations:
         self._shutdown = shutdown
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
         self._manual_sync: OnDemandSync | None = None
+        self._synced_seq: int | None = None
+        """The last catalog change when that sync was first seen to be complete."""
         self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
             # Catalog
             SearchListings: self._search,
@@ -62,6 +69,7 @@ class ControlOperations:
             rpc_schemas.ListPeers: lambda _: peer_status.list_peers(node),
             rpc_schemas.StartSync: self._start_sync,
             rpc_schemas.GetSyncReport: self._get_sync_report,
+            rpc_schemas.GetCatalogDelivery: self._get_catalog_delivery,
             rpc_schemas.ReloadSettings: self._reload_settings,
             rpc_schemas.StopNode: self._request_stop,
             rpc_schemas.RestartNode: self._request_restart,
@@ -114,6 +122,7 @@ class ControlOperations:
         coop = self._node.context.require_coop()
         self.stop()
         self._manual_sync = OnDemandSync(self._node.gossiper, self._node.sync_scheduler)
+        self._synced_seq = None
         others = sum(member_id != self._node.context.member_id for member_id in coop.state.active)
         return rpc_schemas.StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
 
@@ -122,6 +131,8 @@ class ControlOperations:
             raise NodeError("No sync has been started. Run `coopnode sync` to sync with the other members.")
         status = await self._manual_sync.get_status()
         member_ids = [head.stream.member_id for head in status.missing_heads]
+        if status.is_in_sync and self._synced_seq is None:
+            self._synced_seq = await self._node.read(lambda tx: tx.catalogs.get_last_change_seq())
         return rpc_schemas.SyncReport(
             peers_contacted=status.peers_contacted,
             peers_synced=status.peers_synced,
@@ -132,6 +143,30 @@ class ControlOperations:
             unavailable_catalogs=await peer_status.get_member_names(self._node, member_ids),
             is_catch_up_finished=status.is_catch_up_finished,
             is_in_sync=status.is_in_sync,
+            is_searchable=self._synced_seq is not None and self._node.indexer.searchable_seq >= self._synced_seq,
+        )
+
+    async def _get_catalog_delivery(self, request: rpc_schemas.GetCatalogDelivery) -> rpc_schemas.CatalogDelivery:
+        node = self._node
+        node.context.require_coop()
+        publication = await node.read(get_publication_status, node.context)
+        if request.version is None and (publication.reason or publication.pending_records):
+            return rpc_schemas.CatalogDelivery(None, publication.reason)
+        own_head = await node.read(node.context.publisher.get_own_head)
+        if own_head is None:
+            return rpc_schemas.CatalogDelivery(None)
+        version = StreamVersion(*request.version) if request.version else own_head.version
+        peers = {
+            member_id: connection
+            for member_id, connection in node.gossiper.get_connections().items()
+            if connection in node.gossiper.broadcaster and connection.replica is ReplicaMode.FULL
+        }
+        answers = await asyncio.gather(*(has_stored(peer, own_head.stream, version) for peer in peers.values()))
+        reached = list(compress(peers, answers))
+        return rpc_schemas.CatalogDelivery(
+            (version.epoch, version.rev),
+            reached=await peer_status.get_member_names(node, reached),
+            lagging=await peer_status.get_member_names(node, [peer for peer in peers if peer not in reached]),
         )
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
+import socket
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -63,6 +64,8 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         poll = member.run_json("vote", "propose", "Open on Mondays?", "--closes", "10d")["id"][:8]
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
         assert member.run_json("vote", "cast", poll, "abstain")["state"] == "notice"
+        assert "not open yet" in member.run_failing("vote", "wait", poll, "--until", "open", "--timeout", "0")
+        assert "No proposal ID" in member.run_failing("vote", "wait", "xyz", "--timeout", "0.1")
         assert len(member.run_json("vote", "show")["proposals"]) == 1
         assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["runtime"]["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"
@@ -179,3 +182,11 @@ def test_log_format_follows_settings(member: NodeCli) -> None:
     assert [(entry["level"], entry["logger"]) for entry in records] == [("info", "coopnode.node.p2p.secure_socket")]
     assert "no valid encryption handshake" in records[0]["text"]
     assert "COOPNODE_LOG_LEVEL must" in member.run_failing("run", COOPNODE_LOG_LEVEL="loud")
+
+
+def test_detached_node_that_cannot_start_says_why(member: NodeCli) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        port = str(other.getsockname()[1])
+        message = member.run_failing("run", "--detach", "--port", port)
+    assert message.startswith("Error: The node did not start.")
+    assert port in message

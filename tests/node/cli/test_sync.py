@@ -128,17 +128,15 @@ def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
     dairy = NodeCli(tmp_path / "dairy").init_node(coop=False, name="Dairy")
     with mill.run_node():
         assert "no other members to sync with" in mill.invoke("sync").stdout
-        assert mill.run_json("sync")["is_in_sync"] is True
+        assert mill.run_json("sync", "--send", "--wait", "30")["is_in_sync"] is True
         invitation = mill.run_json("coop", "invite")["invitation"]
         assert dairy.invoke("coop", "join", invitation).exit_code == 0
         with dairy.run_node():
-            wait_until(
-                lambda: (
-                    dairy.run_json("status")["is_member"]
-                    and dairy.run_json("status")["runtime"]["metrics"]["process"]["connected_peers"] == 1
-                )
-            )
+            dairy.run_json("sync", "--send", "--wait", "60")
+            assert dairy.run_json("status")["is_member"]
             mill.add_products()
+            mill.run_json("sync", "--send", "--wait", "30")
+            assert {row["name"]: row["listings"] for row in dairy.run_json("status")["members"]}["Mill"] == 2
             report = dairy.run_json("sync", "--wait", "30")
             assert (report["is_in_sync"], report["peers_synced"], report["error"]) == (True, 1, None)
             assert "In sync with 1 node" in dairy.invoke("sync").stdout
@@ -148,3 +146,4 @@ def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
             assert result.exit_code == 1
             assert "No peers are connected" in json.loads(result.stdout)["error"]
             assert "No peers are connected" in dairy.run_failing("sync", "--wait", "0.1")
+            assert "have not arrived: no peer" in dairy.run_failing("sync", "--send", "--wait", "0.1")

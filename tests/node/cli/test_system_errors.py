@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.node.cli import rpc_client
 from tests.support.cli_runner import NodeCli, wait_for_exit
 
@@ -187,3 +188,13 @@ def test_database_with_another_baseline_is_refused_and_not_repaired(tmp_path: Pa
         result = node.invoke(*command)
         assert (result.exit_code, "schema" in result.output, "corrupt" in result.output) == (1, True, False)
     assert path.read_bytes() == before
+
+
+def test_command_waits_if_another_takes_the_lock_at_the_last_moment(
+    member: NodeCli, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    data_dir = DataDirectory(member.home)
+    rivals = list[DirectoryLock]()
+    monkeypatch.setattr(time, "sleep", lambda _: rivals[0].release())
+    rpc_client.connect(data_dir, lambda: rivals.append(data_dir.lock())).close()
+    assert len(rivals) == 1, "the passphrase is asked for once"

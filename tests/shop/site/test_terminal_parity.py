@@ -36,6 +36,7 @@ NOT_CALLED_BY_PAGES = {
     "GetRoom": "The goal room page builds the same view.",
     "GetShoppingList": "/admin/shopping-lists gets every list at once.",
     "GetSpendingCover": "The proposal page computes the cover itself.",
+    "GetCatalogDelivery": "For scripts. The map on /admin/peers shows who is up to date.",
     "GetSyncReport": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
     "ListPeers": "/admin/peers calls the same function.",
     "ListPolicy": "/policy reads the co-op state.",

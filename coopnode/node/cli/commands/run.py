@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -22,6 +23,7 @@ from coopnode.common.features import Providers
 from coopnode.common.garbage_collector import loading_modules
 from coopnode.node.cli import output
 from coopnode.node.cli.context import (
+    PASSPHRASE_ENV_VAR,
     CliContext,
     define_command,
     get_key_passphrase,
@@ -29,7 +31,7 @@ from coopnode.node.cli.context import (
     read_passphrase_from_env,
     with_examples,
 )
-from coopnode.node.cli.rpc_client import connect
+from coopnode.node.cli.rpc_client import POLL_INTERVAL_S, connect
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.runtime.rpc_schemas import RestartNode, StopNode
 
@@ -53,12 +55,20 @@ SETUP = Providers[Callable[[DataDirectory, "NodeConfig", str | None, Callable[[]
     type=click.Choice(["on", "off"]),
     help="Have the router open a port for other members. Overrides the setting.",
 )
+@click.option("--detach", "-d", is_flag=True, help="Run in the background, and return once the node is ready.")
 @click.option("--with-stdin", is_flag=True, help="Stop when standard input closes. For use by parent processes.")
 @click.option("--verbose", is_flag=True, help="Log at debug level. Overrides 'log_level'.")
-@with_examples("coopnode run --port 8420")
+@with_examples("coopnode run --port 8420", "coopnode run --detach")
 @pass_state
 def run(
-    state: CliContext, host: str | None, port: int | None, port_mapping: str | None, *, with_stdin: bool, verbose: bool
+    state: CliContext,
+    host: str | None,
+    port: int | None,
+    port_mapping: str | None,
+    *,
+    detach: bool,
+    with_stdin: bool,
+    verbose: bool,
 ) -> None:
     """Run the node until Ctrl-C or `coopnode stop`.
 
@@ -71,6 +81,14 @@ def run(
     options: dict[str, Any] = {"host": host or None, "port": port, "port_mapping": port_mapping}
     overrides = {name: value for name, value in options.items() if value is not None}
     config = replace(config_module.load_config(data_dir.config), **overrides)
+    if detach and with_stdin:
+        raise click.UsageError("Choose either --detach or --with-stdin.")
+    if detach:
+        arguments = [f"--{name.replace('_', '-')}={value}" for name, value in overrides.items()]
+        url = _start_in_background(data_dir, [*arguments, "--verbose"] if verbose else arguments)
+        output.print_line(f"The node of '{config.name}' is running: {url}")
+        output.print_note(f"Stop it with `coopnode stop`. Its log is {data_dir.log}.")
+        return
     logging.configure_logging(config.log_format, "debug" if verbose else config.log_level)
     if data_dir.exists() or data_dir.is_restoring or with_stdin:
         handover = _run_node(data_dir, overrides, with_stdin=with_stdin)
@@ -80,6 +98,29 @@ def run(
         output.print_note("Restarting the node.")
         handover.exec_restart()
     output.print_note("The node has stopped.")
+
+
+def _start_in_background(data_dir: DataDirectory, arguments: list[str]) -> str:
+    """Start `coopnode run` apart from this terminal and return the node's URL. Raises NodeError if it exits."""
+    data_dir.check_exists()
+    if SocketRpcClient.find(data_dir) is not None:
+        raise NodeError("The node in {path} is already running. See `coopnode status`.", path=data_dir.path)
+    data_dir.lock().release()  # or the log of a node that is starting would be lost
+    environment = dict(os.environ)
+    if read_passphrase_from_env() is None and (passphrase := get_key_passphrase(data_dir)):
+        environment[PASSPHRASE_ENV_VAR] = passphrase
+    # -P: never import code from the working directory.
+    command = [sys.executable, "-P", "-m", "coopnode", "--home", str(data_dir.path), "run", *arguments]
+    with data_dir.log.open("wb") as log:
+        process = subprocess.Popen(  # noqa: S603 - (this program)
+            command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment, start_new_session=True
+        )
+    while (client := SocketRpcClient.find(data_dir)) is None:
+        if process.poll() is not None:
+            last_line = data_dir.log.read_text("utf-8", "replace").strip().rpartition("\n")[2]
+            raise NodeError("The node did not start. {reason}", reason=last_line.removeprefix("Error: "))
+        time.sleep(POLL_INTERVAL_S)
+    return client.runtime_info.url
 
 
 def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin: bool) -> PublicListener | None:

@@ -10,8 +10,11 @@ import msgspec
 from coopnode.common.errors import NodeError
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, define_command
-from coopnode.node.cli.rpc_client import RpcClient
+from coopnode.node.cli.rpc_client import RpcClient, poll
+from coopnode.node.governance.members.rpc_schemas import GetCoop
 from coopnode.node.runtime.rpc_schemas import (
+    CatalogDelivery,
+    GetCatalogDelivery,
     GetSyncReport,
     StartSync,
     StartSyncResult,
@@ -28,7 +31,8 @@ MAX_TRANSFER_LINES = 10
 """Maximum number of syncing catalogs listed individually."""
 
 
-@define_command("sync", "coopnode sync", "coopnode sync --wait 30 --json")
+@define_command("sync", "coopnode sync", "coopnode sync --wait 30 --json", "coopnode sync --send")
+@click.option("--send", is_flag=True, help="First wait until the connected peers have your products and stock.")
 @click.option(
     "--wait",
     "wait_s",
@@ -38,7 +42,7 @@ MAX_TRANSFER_LINES = 10
     metavar="SECONDS",
     help="Maximum time to wait.",
 )
-def sync(state: CliContext, *, wait_s: float) -> None:
+def sync(state: CliContext, *, wait_s: float, send: bool) -> None:
     """Catch up with connected peers and wait until in sync.
 
     Exits with code 0 if the node is in sync, otherwise 1. The node also syncs automatically; use this command to watch
@@ -46,6 +50,8 @@ def sync(state: CliContext, *, wait_s: float) -> None:
     """
     started = time.monotonic()
     with state.open_client() as client:
+        if send:
+            _wait_for_delivery(client, wait_s)
         start = _start_sync(client, started + min(wait_s, CONNECT_TIMEOUT_S))
         report = _wait_for_sync(client, started + wait_s) if start.peers_contacted else client.execute(GetSyncReport())
     if not start.peers_contacted:
@@ -58,6 +64,23 @@ def sync(state: CliContext, *, wait_s: float) -> None:
         raise NodeError(failure)
     if not output.wants_json():
         output.print_line(_describe_success(report, start.other_members))
+
+
+def _wait_for_delivery(client: RpcClient, wait_s: float) -> None:
+    """Wait until all connected full replicas, and at least one, have the changes made so far. Raises NodeError."""
+    delivery = CatalogDelivery(None)
+    for _ in poll(wait_s):
+        delivery = client.execute(GetCatalogDelivery(delivery.version))
+        is_stored = delivery.version is not None and not delivery.lagging
+        if is_stored and (delivery.reached or len(client.execute(GetCoop()).members) == 1):
+            return
+    if delivery.version is None:
+        reason = delivery.obstacle or "they are still being published"
+    elif delivery.lagging:
+        reason = f"{', '.join(delivery.lagging)} did not confirm them"
+    else:
+        reason = "no peer that stores all catalogs is connected"
+    raise NodeError("Your changes have not arrived: {reason}. The node keeps trying.", reason=reason)
 
 
 def _start_sync(client: RpcClient, deadline: float) -> StartSyncResult:
@@ -74,8 +97,8 @@ def _wait_for_sync(client: RpcClient, deadline: float) -> SyncReport:
     with output.monitor_progress("Fetching") as update_progress:
         while True:
             report = client.execute(GetSyncReport())
-            is_stalled = report.is_catch_up_finished and not report.transfers.streams
-            if report.is_in_sync or is_stalled or time.monotonic() >= deadline:
+            is_stalled = report.is_catch_up_finished and not report.transfers.streams and not report.is_in_sync
+            if (report.is_in_sync and report.is_searchable) or is_stalled or time.monotonic() >= deadline:
                 return report
             total = report.records_in + report.transfers.totals.missing_records
             update_progress(report.records_in, total, _describe_progress(report, total))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 import sys
 from pathlib import Path
@@ -9,12 +10,13 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.cli import output
 from coopnode.node.cli.commands import vote_output
 from coopnode.node.cli.commands.vote_propose import ProposeCommand, propose
 from coopnode.node.cli.context import CliContext, add_command, define_command, is_interactive, with_examples
 from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.rpc_client import RpcClient, poll
 from coopnode.node.governance import parsing as governance_parsing
 from coopnode.node.governance import rpc_schemas
 from coopnode.node.governance.procedure import rpc_schemas as procedure_schemas
@@ -35,6 +37,14 @@ STATE_LABELS = {
     "void": "void",
     "withdrawn": "withdrawn",
 }
+PENDING_STATES = {
+    "open": ("proposed", "notice"),
+    "decided": ("proposed", "notice", "open", "counting"),
+    "enacted": ("proposed", "notice", "open", "counting", "passed"),
+}
+"""For each goal of `vote wait`, the states that come before it."""
+ARRIVAL_TIMEOUT_S = 60
+"""How long a proposal may take to reach this node before its ID counts as mistyped."""
 
 
 @click.group()
@@ -125,6 +135,41 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
         output.print_line()
         output.print_line(f"Outcome, according to {result.outcome.name}:")
         output.print_line(result.outcome.text, multiline=True)
+
+
+@add_command(vote, "wait", "3f2a91c0", "3f2a91c0 --until enacted --timeout 600")
+@click.argument("proposal")
+@click.option(
+    "--until", "goal", type=click.Choice(list(PENDING_STATES)), default="decided", show_default=True, help="The stage."
+)
+@click.option("--timeout", "timeout_s", type=click.FloatRange(min=0), metavar="SECONDS", help="Maximum time to wait.")
+def wait_for_vote(state: CliContext, proposal: str, goal: str, timeout_s: float | None) -> None:
+    """Wait until PROPOSAL is open, decided or in effect.
+
+    Exits with code 1 if the time is up, or if the proposal can no longer reach that stage.
+    """
+    with state.open_client() as client:
+        if not client.is_running:
+            raise NodeError("The node is not running. Start it with `coopnode run`.")
+        result = _wait_for_stage(client, proposal, goal, math.inf if timeout_s is None else timeout_s)
+    outcome = f"'{result.title}': {STATE_LABELS[result.state]}."
+    if goal not in ("decided", result.state):
+        raise NodeError("{outcome} It can no longer become {goal}.", outcome=outcome, goal=goal)
+    output.exit_if_json(result)
+    output.print_line(outcome)
+
+
+def _wait_for_stage(client: RpcClient, proposal: str, goal: str, timeout_s: float) -> ProposalView:
+    for waited_s in poll(timeout_s):
+        try:
+            result = client.execute(rpc_schemas.GetProposal(proposal))
+        except NodeError as error:
+            if error.code != "not_found" or waited_s >= min(timeout_s, ARRIVAL_TIMEOUT_S):
+                raise
+            continue
+        if result.state not in PENDING_STATES[goal]:
+            return result
+    raise NodeError("The proposal is not {goal} yet. See `coopnode vote show {id}`.", goal=goal, id=proposal)
 
 
 @add_command(

@@ -10,11 +10,13 @@ from dataclasses import dataclass, field
 
 from msgspec import Struct
 
-from coopnode.node.p2p.connection import PeerConnection
+from coopnode.node.p2p.connection import NoResponseError, PeerConnection
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.p2p.sync.progress import StreamSyncProgress
 from coopnode.node.p2p.sync.scheduler import SyncScheduler
-from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion, decode_head
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.p2p.messages import DeltaRequest, DeltaResponse
 
 
 class SyncStatus(Struct, frozen=True):
@@ -79,3 +81,13 @@ class OnDemandSync:
         """Cancel the catch-ups with peers that are still running."""
         for task in self._tasks.values():
             task.cancel()
+
+
+async def has_stored(connection: PeerConnection, stream: StreamId, version: StreamVersion) -> bool:
+    """Ask a peer whether it has this version of a catalog, or a later one. One that does not answer has not."""
+    request = DeltaRequest(0, stream.member_id, stream.number, version.epoch, version.rev)
+    try:
+        response = await connection.request_with_retry(request, DeltaResponse)
+        return response.head is not None and decode_head(response.head).version >= version
+    except (NoResponseError, ProtocolError):
+        return False
