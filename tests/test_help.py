@@ -19,6 +19,7 @@ from coopnode import __version__
 from coopnode.common.features import iter_manifests, list_manifests
 from coopnode.node.cli import main
 from coopnode.node.cli.command_index import list_entries, list_topics
+from tests.support.cli_runner import NodeCli
 from tests.tools.reference_pages import render_cli
 
 
@@ -289,3 +290,23 @@ def test_every_option_matches_a_parameter_of_its_command() -> None:
             signature.bind(*injected, **values)
             checked += 1
     assert checked > 100
+
+
+def test_tab_completes_what_the_node_knows(tmp_path: Path) -> None:
+    member = NodeCli(tmp_path)
+
+    def complete(line: str) -> list[str]:
+        words = f"coopnode --home {member.home} {line}"
+        environment = {"_COOPNODE_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": str(words.count(" "))}
+        result = CliRunner().invoke(main, prog_name="coopnode", env=environment, catch_exceptions=False)
+        return re.findall("plain,(.*)", result.stdout)
+
+    assert complete("stock set ") == []
+    member.init_node(name="Mill $(id)").add_products()
+    order = member.run_json("order", "create", "A1=1")["number"]
+    proposal = member.run_json("vote", "propose", "Open on Mondays?")["id"]
+    assert complete("stock set ") == ["A1", "B2"]
+    assert complete("order list --sku b") == ["B2"]
+    assert complete(f"order ship {order[:2]}") == [order]
+    assert complete("vote cast ") == [proposal[:8]]
+    assert complete("coop support M") == [r"Mill\ \$\(id\)"]

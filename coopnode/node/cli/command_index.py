@@ -8,10 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from inspect import cleandoc
+from typing import TYPE_CHECKING
 
 import click
 
 from coopnode.common.features import Command, Manifest, iter_manifests, list_manifests
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
 
 EVERYDAY_COMMANDS = {
     "Daily work": ("stock", "order", "vote", "search", "treasury", "login"),
@@ -51,7 +55,7 @@ class LazyCommands(Mapping[str, click.Command]):
         candidates = (manifest for manifest in iter_manifests(f'"{name}": Command(') if name in manifest.commands)
         owner = next(candidates, None) or find_owners([name])[name]
         command: click.Command = owner.load(owner.commands[name].target)
-        _set_short_help(command)
+        _finish_command(command)
         return command
 
     def __iter__(self) -> Iterator[str]:
@@ -70,9 +74,21 @@ def add_subcommands(group: click.Group) -> None:
                 group.add_command(manifest.load(target))
 
 
-def _set_short_help(command: click.Command) -> None:
+class _CompletedText(click.types.StringParamType):
+    def shell_complete(
+        self, context: click.Context, parameter: click.Parameter, incomplete: str
+    ) -> list[CompletionItem]:
+        from coopnode.node.cli.completion import complete_value
+
+        return complete_value(context, parameter, incomplete)
+
+
+def _finish_command(command: click.Command) -> None:
     # Click truncates a summary that it derives itself, but wraps an explicit one.
     command.short_help = " ".join(cleandoc(command.help or "").partition("\n\n")[0].split())
+    for parameter in command.params:
+        if parameter.type is click.STRING:
+            parameter.type = _CompletedText()
     if isinstance(command, click.Group):
         for subcommand in command.commands.values():
-            _set_short_help(subcommand)
+            _finish_command(subcommand)

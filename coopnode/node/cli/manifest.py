@@ -4,6 +4,13 @@ from coopnode.common.features import Command, Manifest
 
 MANIFEST = Manifest(
     "coopnode.node.cli",
+    providers={
+        "completions": {
+            "member": "completion:list_members",
+            "proposal": "completion:list_proposals",
+            "sku": "completion:list_skus",
+        }
+    },
     commands={
         "init": Command("commands.init:init", "Getting started", "Create a node: data directory, keys and settings."),
         "coop": Command("commands.coop:coop", "Getting started", "Create, join and manage your co-op."),

@@ -18,6 +18,7 @@ MANIFEST = Manifest(
         "order": Command("cli.order:order", "Selling", "Manage your sales and purchases."),
         "outbox": Command("cli.order:show_outbox", "Network", "Show undelivered messages, which are being retried."),
     },
+    providers={"completions": {"order": "cli.completion:list_orders"}},
     routes={"pages": ["/cart", "/order"]},
     admin_routes={
         "admin.order_batches": ["/admin/orders"],
