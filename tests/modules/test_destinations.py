@@ -81,6 +81,7 @@ EXEMPT_PATHS = {
     "checks what belongs to a buyer or guest, who alone can judge it": (
         "shop/buyers/",
         "shop/moderation/reports.py",
+        "shop/orders/emailed_tokens.py",
         "modules/goal_rooms/seats.py",
         "modules/punchout/service.py",
     ),
