@@ -43,7 +43,7 @@ Flag = Annotated[int, Meta(ge=0, le=1, description="1: yes.")]
 
 
 class ApiRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """Base class for requests. Unknown parameters are ignored."""
+    """Base class for requests."""
 
 
 class ApiResponse(msgspec.Struct, frozen=True, kw_only=True):

@@ -20,7 +20,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.rpc import parse_request
-from coopnode.common.schemas import ApiRequest
+from coopnode.common.schemas import ApiRequest, get_query_schemas
 from coopnode.modules.admin_api import handlers, tokens
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.modules.admin_api.handlers import HANDLERS, ApiCall
@@ -31,6 +31,7 @@ from coopnode.node.runtime.audit_schemas import AuditChannel
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api.endpoints import JSON
 from coopnode.node.server.api.routing import parse_json_body, parse_query
+from coopnode.node.server.api.unknown_names import require_known_names
 from coopnode.node.server.headers import download_response
 from coopnode.node.server.middleware import responses
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_address
@@ -107,6 +108,7 @@ async def _parse_request(
         responses.require_acceptable(request, JSON)
     if "%00" in request.raw_path:  # PostgreSQL cannot compare such a text
         raise InvalidInputError("Invalid request: a text contains invalid characters.")
+    require_known_names(request.query, get_query_schemas(endpoint.query_type))
     path = dict(request.match_info)
     fingerprint = None
     if endpoint.body_type is None:

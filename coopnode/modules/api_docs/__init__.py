@@ -3,5 +3,7 @@
 from coopnode.common.features import Module
 
 MODULE = Module(
-    __name__, requires=["admin_api"], routes={"openapi": ["/api/v1/openapi.json$"], "reference": ["/api-reference"]}
+    __name__,
+    requires=["admin_api"],
+    routes={"openapi": ["/api/v1$", "/api/v1/openapi.json$"], "reference": ["/api-reference"]},
 )

@@ -16,11 +16,13 @@ from coopnode import __version__
 from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.node.server.api.endpoints import (
+    INDEX,
     JSON,
     JSON_LD,
     OPENAPI_DOCUMENT,
     PATH_PARAMS,
     ApiEndpoint,
+    ApiIndex,
     list_endpoints,
     list_response_types,
 )
@@ -70,13 +72,29 @@ class ProblemDetails(ApiResponse, frozen=True, kw_only=True):
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
-    """Return the route of the document."""
+    """Return the routes of the document and the index."""
+    index = msgspec.json.encode(_build_index())
 
     async def get_openapi_document(_: web.Request) -> web.Response:
         """Return the OpenAPI document."""
         return web.Response(body=encode_openapi(__version__), content_type=JSON)
 
-    return bind_operation(OPENAPI_DOCUMENT, get_openapi_document)
+    async def get_index(_: web.Request) -> web.Response:
+        """Return the links to the API's resources."""
+        return web.Response(body=index, content_type=JSON)
+
+    yield from bind_operation(OPENAPI_DOCUMENT, get_openapi_document)
+    yield from bind_operation(INDEX, get_index)
+
+
+def _build_index() -> ApiIndex:
+    links: dict[str, dict[str, str]] = {"GET": {}, "POST": {}}
+    for endpoint in list_endpoints():
+        names = ",".join(name for name in get_query_schemas(endpoint.query_type) if name not in endpoint.path_params)
+        links[endpoint.method][endpoint.name] = endpoint.openapi_path + (f"{{?{names}}}" if names else "")
+    return ApiIndex(
+        openapi_url=OPENAPI_DOCUMENT.path, reference_url="/api-reference", resources=links["GET"], actions=links["POST"]
+    )
 
 
 @cache
@@ -96,6 +114,11 @@ def build_openapi(version: str) -> Json:
         ProblemDetails,
     ]
     references, schemas = msgspec.json.schema_components(types, ref_template=_SCHEMA_REF)
+    _, inputs = msgspec.json.schema_components(body_types)
+    _, outputs = msgspec.json.schema_components(list_response_types(endpoints))
+    for name in inputs.keys() - outputs.keys():  # A response may gain fields.
+        if "properties" in schemas[name]:
+            schemas[name]["additionalProperties"] = False
     schema_refs = dict(zip(types, references, strict=True))
     paths: Json = {}
     for endpoint in endpoints:

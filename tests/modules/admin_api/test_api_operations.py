@@ -56,7 +56,7 @@ async def test_put_replaces_and_patch_merges_but_both_keep_images(market: OrderE
     assert patched["listing"] == {"title": "Oats", "price_minor": 320, "currency": "EUR", "price_tiers": [[10, 250]]}
     assert (replaced["listing"], replaced["images"], replaced["is_published"]) == ({"title": "Rye"}, ["07" * 32], False)
     assert (misspelled.status, untitled.status) == (400, 400)
-    assert "unknown field `price`" in misspelled.json()["detail"]
+    assert "price'. Did you mean 'price_minor'?" in misspelled.json()["detail"]
 
 
 async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:

@@ -117,8 +117,8 @@ def test_invalid_parameter_error_states_the_constraint(query: str, sentence: str
     assert str(error.value) == sentence
 
 
-def test_first_duplicate_wins_and_unknown_parameters_are_ignored() -> None:
-    params = routing.parse_query(make_mocked_request("GET", "/?limit=2&limit=3&color=red&q=1"), ListingSearchRequest)
+def test_first_duplicate_wins() -> None:
+    params = routing.parse_query(make_mocked_request("GET", "/?limit=2&limit=3&q=1"), ListingSearchRequest)
     assert (params.limit, params.q, params.offset) == (2, "1", 0)
 
 
@@ -135,3 +135,20 @@ def test_longest_query_fits_the_url_limit() -> None:
         fields = get_query_schemas(operation.query_type).items()
         sizes = [field.get("maxLength", 0) * (1 if name == "cursor" else 12) for name, field in fields]
         assert sum(sizes) < MAX_URL_BYTES, operation.name
+
+
+async def test_index_leads_to_resources_that_name_a_typo(net: InMemoryCoop) -> None:
+    async with populated_coop(net) as scene:
+        index = await scene.node.json("/api/v1")
+        assert index["resources"]["listings"] == "/api/v1/listings{?q,limit,offset}"
+        assert (await scene.node.get(index["reference_url"])).status == 200
+        for endpoint in list_endpoints():
+            if endpoint.method == "GET":
+                response = await scene.node.get(scene.path_for(endpoint).partition("?")[0] + "?color=red")
+                assert response.status == (400 if endpoint.path.startswith("/api/") else 200), endpoint.name
+        response = await scene.node.get("/api/v1/listings?query=rye")
+        assert response.json()["detail"] == "Unknown name 'query'. Did you mean 'q'? Valid here: q, limit, offset."
+        body = {"orders": [{"items": [{"quantiy": 2}]}]}
+        response = await scene.node.request("POST", index["actions"]["checkout"], json=body)
+        assert response.status == 400
+        assert "'orders[0].items[0].quantiy'. Did you mean 'quantity'?" in response.json()["detail"]

@@ -110,6 +110,15 @@ class BallotListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
     ] = "ballot"
 
 
+class ApiIndex(schemas.ApiResponse, frozen=True, kw_only=True):
+    """Where the API's resources and documentation are. The addresses are relative to this site."""
+
+    openapi_url: str
+    reference_url: str
+    resources: Annotated[dict[str, str], schemas.describe_field("URI templates (RFC 6570) for GET, by operation.")]
+    actions: Annotated[dict[str, str], schemas.describe_field("The same for POST.")]
+
+
 LISTINGS = ApiEndpoint(
     "listings",
     "/api/v1/listings",
@@ -302,6 +311,7 @@ ROSTER_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     query_type=BlockListRequest,
     media_type=MSGPACK,
 )
+INDEX = ApiEndpoint("index", "/api/v1", "List the API's resources.", ApiIndex, requires_coop=False)
 OPENAPI_DOCUMENT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )

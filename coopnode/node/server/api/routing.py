@@ -1,13 +1,14 @@
 """Binds API operations to handlers and parses requests into typed structs.
 
 Parsing is strict: integers must be plain digits, and range errors state the bounds. The first of repeated parameters is
-used, and unknown parameters are ignored.
+used. Unknown parameters and fields are refused, except between nodes, which may run different versions.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import wraps
 from typing import Any, TypeVar
 
 import msgspec
@@ -18,6 +19,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest, Json, get_query_schemas, to_json
 from coopnode.node.server.api.endpoints import JSON, ApiEndpoint
+from coopnode.node.server.api.unknown_names import require_known_fields, require_known_names
 from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_body
 
 RequestT = TypeVar("RequestT", bound=ApiRequest)
@@ -39,6 +41,8 @@ _ERROR_FIELD = re.compile(r"missing required field `(\w+)`|at `\$\.(\w+)")
 
 def bind_operation(operation: ApiEndpoint[Any], handler: Handler) -> Iterator[web.RouteDef]:
     """Yield the routes for an API endpoint, including the CORS preflight if the endpoint is read-only."""
+    if operation.path.startswith("/api/"):
+        handler = _refuse_unknown_parameters(operation, handler)
     if operation.body_type:
         yield web.post(operation.path, handler)
         if not operation.is_mutating:
@@ -46,6 +50,15 @@ def bind_operation(operation: ApiEndpoint[Any], handler: Handler) -> Iterator[we
         return
     yield web.get(operation.path, handler)
     yield web.options(operation.path, _get_preflight)
+
+
+def _refuse_unknown_parameters(endpoint: ApiEndpoint[Any], handler: Handler) -> Handler:
+    @wraps(handler)
+    async def handle(request: web.Request) -> web.StreamResponse:
+        require_known_names(request.query, get_query_schemas(endpoint.query_type))
+        return await handler(request)
+
+    return handle
 
 
 async def _post_preflight(_: web.Request) -> web.Response:
@@ -79,7 +92,9 @@ async def parse_json_body(
     if request.content_type != JSON:
         raise NodeError("The request body must be {json}.", json=JSON, status=415, code="unsupported_type")
     try:
-        return msgspec.json.decode(await read_body(request, max_bytes), type=request_type)
+        body = await read_body(request, max_bytes)
+        require_known_fields(msgspec.json.decode(body), request_type)
+        return msgspec.json.decode(body, type=request_type)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidInputError("Invalid request body: {reason}.", reason=error) from None
 
