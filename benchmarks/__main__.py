@@ -20,6 +20,7 @@ from benchmarks.gossip import benchmark_gossip
 from benchmarks.governance import benchmark_governance
 from benchmarks.hosting import benchmark_hosting
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search
+from benchmarks.import_grid import benchmark_import_grid
 from benchmarks.invoices import benchmark_invoices
 from benchmarks.key_generation import benchmark_key_generation
 from benchmarks.large_coop import benchmark_large_coop
@@ -164,6 +165,7 @@ def build_suites(
         "admin": lambda: benchmark_admin_pages(count),
         "closing": lambda: benchmark_closing(cache_dir=directory),
         "invoices": benchmark_invoices,
+        "grid": benchmark_import_grid,
         "bank": benchmark_bank_import,
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),

@@ -14,17 +14,26 @@ from tests.support.web_harness import RunningNode
 __all__ = ["shop"]
 
 
-async def test_new_layout_is_confirmed_once(page: Page, shop: RunningNode, tmp_path: Path) -> None:
-    file = tmp_path / "list.csv"
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/stock/import")
-    for price in ("0,45", "0,49"):
-        file.write_text(f"Ab Hof\nNr;Name;Menge;Einheit;VK;EK\nK1;Mehl;500;g;{price};0,20\nK2;Saft;5;l;9,50;4\n")
+async def test_corrections_are_kept_and_reused(page: Page, shop: RunningNode, tmp_path: Path) -> None:
+    async def upload(price: str) -> None:
+        file = tmp_path / "list.csv"
+        file.write_text(f"Ab Hof\nName;Einheit;VK 1;VK 2\nMehl;500 g;{price} ab Hof;0,20\nSaft;5 l;9,5O ab Hof;4\n")
         await page.get_by_label("Product file").set_input_files(file)
         await page.get_by_role("button", name="Import", exact=True).click()
-        if price == "0,45":
-            await expect(page.get_by_text("0.45 EUR for 500 g")).to_be_visible()
-            await check_page(page, "import-review")
-            await page.get_by_label("I have checked the warnings").check()
-            await page.get_by_role("button", name="Import", exact=True).first.click()
-        await expect(page.get_by_text("2 products imported")).to_be_visible()
+
+    await log_in(page, shop)
+    await page.goto(f"{shop.url}/admin/stock/import")
+    await upload("0,45")
+    await page.get_by_role("combobox", name="VK 1", exact=True).select_option("price")
+    await page.get_by_label("Currency", exact=True).select_option("CHF")
+    await expect(page.get_by_text("Refused: 2")).to_be_visible()
+    await check_page(page, "import-review")
+    await page.get_by_role("button", name="Replace in column").first.click()
+    await expect(page.get_by_text("0.45 CHF for 500 g")).to_be_visible()
+    await page.reload()
+    await page.get_by_role("textbox", name="VK 1 4").fill("9,50")
+    await page.get_by_role("button", name="Import", exact=True).first.click()
+    await expect(page.get_by_text("2 products imported")).to_be_visible()
+    await upload("0,49")
+    await expect(page.get_by_text("0.49 CHF for 500 g")).to_be_visible()
+    await expect(page.get_by_text("9.50 CHF for 5 l")).to_be_visible()

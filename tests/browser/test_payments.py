@@ -156,10 +156,10 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await wait_for_guest_orders(mill, ["paid", "paid", "unpaid"])
     await upload_statement(page, "export.csv", b"When;What;Total;Net\n03/01/2027;Rent;-900,00;-756,30\n")
     await check_page(page, "bank-columns")
-    await page.get_by_label("Booking date").select_option("1")
-    await page.get_by_label("Amount").first.select_option("3")
+    await page.get_by_role("combobox", name="Total", exact=True).select_option("amount")
     await page.get_by_label("Date format").select_option("dmy")
-    await page.get_by_role("button", name="Import").click()
+    await expect(page.get_by_text("-900.00 EUR")).to_be_visible()
+    await page.get_by_role("button", name="Import").first.click()
     await expect(page.get_by_text("Debits unrelated to orders")).to_be_visible()
 
     (sale,) = (await mill.node.execute(ListOrders(status="unpaid"))).orders

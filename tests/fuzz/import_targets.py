@@ -28,7 +28,7 @@ from coopnode.shop.imports import archives
 from coopnode.shop.imports import reader as import_reader
 from coopnode.shop.imports.archives import ArchiveSource
 from coopnode.shop.imports.column_mapping import validate_mapping
-from coopnode.shop.imports.column_suggestions import suggest_mapping
+from coopnode.shop.imports.column_suggestions import propose_recipe
 from coopnode.shop.imports.csv_reader import open_csv
 from coopnode.shop.imports.file_type import ImportSource
 from coopnode.shop.imports.formats.ndjson import NdjsonSource
@@ -37,6 +37,7 @@ from coopnode.shop.imports.formats.readers.html_tables import open_html_table
 from coopnode.shop.imports.formats.readers.json_reader import open_json
 from coopnode.shop.imports.formats.readers.record_files import RecordSource, open_records
 from coopnode.shop.imports.formats.readers.xml_reader import XmlRecord, XmlSource, open_xml
+from coopnode.shop.imports.grid.recipes import RecipeBook
 from coopnode.shop.imports.models import BadRow, ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.reader import FORMATS
@@ -79,12 +80,12 @@ def _import_file(file: Path) -> str:
         return _summarize(read_listings(file))
     except UnknownColumnsError:
         table = import_reader.open_table(file)
-    mapping = {column: proposal.field for column, proposal in zip(table.columns, suggest_mapping(table), strict=True)}
+    mapping = propose_recipe(table).recipe.fields
     try:
         validate_mapping(mapping)
     except ParseError as error:
         return str(error)
-    return _summarize(read_listings(file, lookup_mapping={table.names: mapping}.get))
+    return _summarize(read_listings(file, mapping=mapping))
 
 
 def _example_seeds(*, are_sheets: bool) -> Callable[[], list[FuzzCase]]:
@@ -215,7 +216,7 @@ def _build_source(import_format: ImportFormat, case: FuzzCase) -> ImportSource:
 def _load_seeds_by_format() -> dict[str, list[FuzzCase]]:
     seeds_by_format: dict[str, list[FuzzCase]] = {}
     for path in (*EXAMPLES, ROOT / "examples" / "stocks" / "hardware.csv"):
-        source = import_reader._open_file(path, lambda _: None)
+        source = import_reader.open_file(path, RecipeBook())
         try:
             cases = list(_split_into_cases(source))
             seeds_by_format.setdefault(import_reader._detect_format(source).name, []).extend(

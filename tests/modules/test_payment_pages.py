@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
+import re
 from collections.abc import AsyncIterator
 from typing import Any
 
+import aiohttp
 import pytest
 
 from coopnode.modules.bank.rpc_schemas import ListBankTransactions
@@ -124,11 +125,15 @@ async def test_bank_page_imports_and_decides(shop: RunningNode) -> None:
     admin = await log_in_admin(shop)
     sale = await get_sale(shop)
     data = camt(camt_entry(700, "&lt;b&gt;Flour"), *[camt_entry(-1, "x" * 100_000)] * 3, balances=(0, 1))
-    content = b64encode(data).decode()  # larger than other forms may be
-    assert (await admin.post_form("/admin/bank", form="forged", content=content)).status == 403
+    assert (await admin.post_form("/admin/bank", form="forged")).status == 403
     assert "Choose a file first" in (await admin.post_form("/admin/bank")).text
-    assert "Import anyway" in (await admin.post_form("/admin/bank", content=content)).text
-    page = (await admin.post_form("/admin/bank", content=content, ignore_balances="1")).text
+    upload = aiohttp.FormData({"form": admin.form})
+    upload.add_field("file", data, filename="statement.xml")  # larger than other forms may be
+    headers = {"Cookie": admin.cookie, "Origin": shop.url}
+    page = (await shop.request("POST", "/admin/bank", data=upload, headers=headers)).text
+    (version,) = re.findall(r'name="file" value="([0-9a-f]+)"', page)
+    assert "Import anyway" in (await admin.post_form("/admin/bank/continue", file=version)).text
+    page = (await admin.post_form("/admin/bank/continue", file=version, confirmed=version)).text
     assert ("Debits unrelated to orders" in page, "<b>" in page) == (True, False)
     transaction = (await shop.node.execute(ListBankTransactions())).transactions[0].id
     assert "does not exist" in (await admin.post_form("/admin/bank/assign", transaction=transaction, order="x")).text

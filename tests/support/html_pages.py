@@ -78,7 +78,7 @@ def parse_page(response: HttpResponse, status: int = 200) -> HtmlPage:
     ):
         if "src" in script_attributes:
             assert re.match(
-                r"/static/(page|admin|cart|checkout|chooser|list|passkeys)\.js\?v=", script_attributes["src"] or ""
+                r"/static/(page|admin|cart|checkout|chooser|grid|list|passkeys)\.js\?v=", script_attributes["src"] or ""
             )
             assert "script-src 'self'" in response.headers["Content-Security-Policy"]
         else:

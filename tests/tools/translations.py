@@ -21,7 +21,7 @@ from babel.messages.pofile import read_po, write_po
 from coopnode.common.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIR
 from coopnode.node.server.middleware.responses import HTTP_PROBLEMS
 from coopnode.protocol.governance.parameters import PARAMETERS
-from coopnode.shop.imports.column_mapping import FIELD_LABELS, MappingReason
+from coopnode.shop.imports.column_mapping import FIELD_LABELS
 
 ROOT = Path(__file__).resolve().parents[2]
 MESSAGE_SOURCES = tuple(
@@ -147,7 +147,7 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                             yield message, path.relative_to(ROOT).as_posix()
     for _code, problem in HTTP_PROBLEMS.values():
         yield problem.id, "coopnode/node/server/middleware/responses.py"
-    for label in (*FIELD_LABELS.values(), *MappingReason):
+    for label in FIELD_LABELS.values():
         yield str(label), "coopnode/shop/imports/column_mapping.py"
     for parameter in PARAMETERS.values():
         yield parameter.description, "coopnode/protocol/governance/parameters.py"

@@ -29,8 +29,9 @@ def bank() -> None:
     multiple=True,
     metavar="FIELD=COLUMN",
     help="For CSV: the header or number of the column for date, amount, credit, debit, direction, currency, text, "
-    "name, iban, balance, status or id. Repeatable.",
+    "name, iban, balance, fee, status or id. Naming the amount confirms that money in is positive. Repeatable.",
 )
+@click.option("--skip-line", "skipped_lines", type=int, multiple=True, help="For CSV: a line to leave out. Repeatable.")
 @click.option("--decimal", type=click.Choice((",", ".")), help="For CSV: the decimal separator.")
 @click.option(
     "--date-format", type=click.Choice(("dmy", "mdy", "ymd")), help="For CSV: the order of day, month and year."
@@ -46,6 +47,7 @@ def import_statement(
     file: Path,
     *,
     columns: tuple[str, ...],
+    skipped_lines: tuple[int, ...],
     decimal: str | None,
     date_format: str | None,
     currency: str,
@@ -56,15 +58,25 @@ def import_statement(
     Transfers with an order's reference, or an invoice's number and amount, are recorded. Other credits are kept for
     you to review with `coopnode bank list`. Importing a transaction again has no effect.
     """
+    from coopnode.modules.bank.csv_locale import get_country
     from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
+    from coopnode.modules.bank.csv_suggestions import TARGET_NAME
     from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
+    from coopnode.shop.imports.grid.recipes import RecipeBook
 
     if not all("=" in column for column in columns):
         raise click.BadParameter("Write it like amount=Total or amount=4.", param_hint="--column")
     mapping = dict(column.split("=", 1) for column in columns)
     config = state.load_config()
-    layout = CsvLayout(mapping, decimal or "", date_format or "", currency).with_defaults(
-        config.currency, str(config.zone)
+    layout = CsvLayout(
+        mapping,
+        decimal or "",
+        date_format or "",
+        currency,
+        default_currency=config.currency,
+        country=get_country(str(config.zone)),
+        skipped_lines=skipped_lines,
+        recipes=RecipeBook.load(state.data_dir.columns, TARGET_NAME),
     )
     with file.open("rb") as stream:
         data = stream.read(MAX_FILE_BYTES + 1)
@@ -76,10 +88,10 @@ def import_statement(
                 report.add(client.execute(schemas.RecordBankTransactions()))
     except CsvLayoutError as error:
         if not output.wants_json():
-            for number, example in enumerate(error.examples, 1):
-                fields = ", ".join(name for name, column in error.columns.items() if column == number)
-                output.print_note(f"Column {number}: {example}" + (f" (read as {fields})" if fields else ""))
-        raise NodeError(f"{error} See --column, --currency, --decimal and --date-format.", code=error.code) from error
+            for number, (example, field) in enumerate(error.columns, 1):
+                output.print_note(f"Column {number}: {example}" + (f" (read as {field})" if field else ""))
+        advice = "Correct it on the Bank page, or see --column, --skip-line, --currency, --decimal and --date-format."
+        raise NodeError(f"{error} {advice}", code=error.code) from error
     except NodeError as error:
         if error.code != schemas.UNBALANCED_STATEMENT:
             raise

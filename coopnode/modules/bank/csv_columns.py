@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
+from coopnode.common import money
+from coopnode.common.errors import ParseError, truncate_input
 from coopnode.common.i18n import Message, is_current_currency
 from coopnode.common.unicode import normalize_unicode
+from coopnode.modules.bank.models import to_minor
 
 FIELD_LABELS = {
     "date": Message("Booking date"),
@@ -20,6 +23,7 @@ FIELD_LABELS = {
     "name": Message("Payer"),
     "iban": Message("Payer's IBAN"),
     "balance": Message("Balance"),
+    "fee": Message("Fee"),
     "status": Message("Status"),
     "id": Message("Transaction ID"),
 }
@@ -67,6 +71,13 @@ MAX_AMOUNT_CHARS = 64
 _PLAIN_AMOUNT = re.compile("([-+]?)([0-9][0-9.,]*|(?<![-+]))")
 _AMOUNT = re.compile(r"([^0-9]{0,8}?)([.,]?[0-9][0-9.,' ]*)([^0-9]{0,8})")
 _SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:C[Rr]|D[RrB]|[SHCD])(?=\|)")
+_NUMBER = re.compile(r"([0-9]{0,13}|[0-9]{1,3}(?:[.,' ][0-9]{2})*(?:[.,' ][0-9]{3})+)(?:[.,]([0-9]{1,2})(?:00+)?)?")
+_SIGNS = {
+    **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
+    **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
+    **dict.fromkeys(("k", "kredit", "credito", "gutschrift", "кредит", "贷", "收入"), 1),
+    **dict.fromkeys(("debito", "belastung", "дебет", "借", "支出"), -1),
+}
 
 
 def split_amount(text: str) -> tuple[int, str, str]:
@@ -84,6 +95,49 @@ def split_amount(text: str) -> tuple[int, str, str]:
     return (-1 if any(mark[0] in "-−–(DS" for mark in marks) else len(marks[:1])), match[2].strip(), unit
 
 
+def parse_hundredths(text: str) -> int | None:
+    """Return an amount in any notation, 0 for a blank, or None. Good for comparing columns, not for booking."""
+    sign, digits, _ = split_amount(text)
+    if not (match := _NUMBER.fullmatch(digits)) or (not digits and text.strip("-")):
+        return None
+    return (sign or 1) * int(re.sub("[^0-9]", "", match[1]) + (match[2] or "").ljust(2, "0"))
+
+
+def is_money(text: str) -> bool:
+    """Return whether a cell is an amount with a sign or decimals, unlike a count or a code."""
+    sign, digits, _ = split_amount(text)
+    return bool(parse_hundredths(text) and (sign or re.search("[.,][0-9]{1,2}$", digits)))
+
+
+def parse_sign(mark: str) -> int:
+    """Return 1 for a credit mark, -1 for a debit mark, and 0 for any other text."""
+    if mark in _SIGNS:
+        return _SIGNS[mark]
+    signs = {_SIGNS.get(word, 0) for word in normalize_name(mark).split()}  # some banks write it in two languages
+    return signs.pop() if len(signs) == 1 else 0
+
+
+def parse_amount(text: str, currency: str, decimal: str | None) -> int:
+    """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
+    if len(text) > MAX_AMOUNT_CHARS:
+        raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
+    sign, digits, unit = split_amount(text)
+    if unit and currency not in CURRENCIES_BY_SYMBOL.get(unit, unit):
+        digits += f" {unit}"
+    if not money.currency_exponent(currency) and re.fullmatch("[0-9]{1,3}(?:,[0-9]{3})+", digits) and not decimal:
+        decimal = "."
+    digits = "0" + digits if digits[:1] in ".," else digits
+    try:
+        number = money.parse_number(digits, decimal=decimal)
+    except ParseError:
+        if re.fullmatch("[0-9]{1,3}[.,][0-9]{3}", digits):
+            raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits) from None
+        raise
+    if decimal and re.search(rf"{re.escape('.' if decimal == ',' else ',')}[0-9]{{1,2}}$", digits):
+        raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits)
+    return to_minor(-number if sign < 0 else number, currency)
+
+
 def find_currency(text: str) -> str:
     """Return the currency of a cell that has only a currency, or an amount with one; otherwise ""."""
     code = text.strip("0123456789-−–+().,' \u00a0")
@@ -92,7 +146,7 @@ def find_currency(text: str) -> str:
     )
 
 
-def guess_columns(header: Sequence[str]) -> dict[str, list[int]]:
+def match_headings(header: Sequence[str]) -> dict[str, list[int]]:
     """Return the indexes of the columns that each recognized field has, best first."""
     names = [(normalize_name(cell), normalize_name(_CURRENCY_SUFFIX.sub("", cell.strip()))) for cell in header]
     columns = {
@@ -102,25 +156,23 @@ def guess_columns(header: Sequence[str]) -> dict[str, list[int]]:
     return {field: indexes for field, indexes in columns.items() if indexes}
 
 
-def guess_loosely(header: Sequence[str], indexes: Iterable[int]) -> dict[str, list[int]]:
-    """Like `guess_columns` for columns with numbers, whose headers may have further words."""
-    columns: dict[str, list[int]] = {}
-    for index in indexes:
-        name = f" {normalize_name(re.sub('(?<=[a-z])(?=[A-Z])', ' ', header[index]))} "
-        fields = [
-            field
-            for field in ("balance", "credit", "debit", "amount")
-            if any(f" {known} " in name or f" {known}s " in name for known in _KNOWN_HEADERS[field])
-        ]
-        if fields and not re.search(r"\bfees?\b|gebuhr|\bfrais\b|commission", name):
-            columns.setdefault("amount" if fields[:2] == ["credit", "debit"] else fields[0], []).append(index)
-    return columns
+def find_amount_field(heading: str) -> str:
+    """Return the field that a word in the heading of a column of numbers names, or ""."""
+    name = f" {normalize_name(re.sub('(?<=[a-z])(?=[A-Z])', ' ', heading))} "
+    if re.search(" fees? |gebuhr| frais |commission", name):
+        return "fee"
+    fields = [
+        field
+        for field in ("balance", "credit", "debit", "amount")
+        if any(f" {known} " in name or f" {known}s " in name for known in _KNOWN_HEADERS[field])
+    ]
+    return "amount" if fields[:2] == ["credit", "debit"] else "".join(fields[:1])
 
 
 def get_header_currency(header: str) -> str:
     """Return the currency in a header such as "Betrag (EUR)", or ""."""
     match = _CURRENCY_SUFFIX.search(header.strip())
-    return "" if match is None else _CURRENCY_SYMBOLS.get(match[1].lower(), match[1])
+    return "" if match is None else _CURRENCY_SYMBOLS.get(match[1].lower()) or find_currency(match[1])
 
 
 def normalize_name(text: str) -> str:

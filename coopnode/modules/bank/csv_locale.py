@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Sequence
 from functools import cache
 from typing import TYPE_CHECKING
+
+from coopnode.common.i18n import is_current_currency
 
 if TYPE_CHECKING:
     from babel import Locale  # imported on first use to keep startup fast
@@ -37,27 +39,19 @@ def get_code_page(country: str) -> str:
     return next((name for name, countries in _CODE_PAGES.items() if country in countries.split()), "cp1252")
 
 
-def get_formats(country: str, currency: str) -> tuple[str, str]:
-    """Return a country's date order and decimal separator, or blanks if the account is in a foreign currency."""
-    from babel.numbers import get_decimal_symbol, get_territory_currencies
+def get_date_order(country: str, currency: str) -> str:
+    """Return the order in which a country writes dates, or "" if the account is in a foreign currency."""
+    from babel.numbers import get_territory_currencies
 
     if currency not in get_territory_currencies(country) or not (locale := _find_locale(country)):
-        return "", ""
-    order = "".join(dict.fromkeys(re.findall("[dmy]", locale.date_formats["short"].pattern.lower())))
-    return order, get_decimal_symbol(locale)
+        return ""
+    return "".join(dict.fromkeys(re.findall("[dmy]", locale.date_formats["short"].pattern.lower())))
 
 
 def find_month(name: str) -> int:
     """Return the number of a month from its full or short name, or 0."""
     numbers = {_load_months(language).get(name.casefold(), 0) for language in _list_languages(name)} - {0}
     return numbers.pop() if len(numbers) == 1 else 0
-
-
-def find_currencies(name: str) -> set[str]:
-    """Return the currencies that a name or symbol can mean."""
-    if not 0 < len(name) < 40 or re.search("[0-9]|^[A-Za-z]{1,3}$", name):
-        return set()
-    return {code for language in _list_languages(name) for code in _load_currencies(language).get(name.casefold(), ())}
 
 
 def looks_foreign(currency: str, header: str, constants: Sequence[str], lines: Sequence[str]) -> bool:
@@ -74,9 +68,7 @@ def looks_foreign(currency: str, header: str, constants: Sequence[str], lines: S
     if any(homes) and not any(currency in codes for codes in homes):
         return True
     codes = Counter(code for line in lines for code in set(re.findall(r"\b[A-Z]{3}\b", line)))
-    return currency not in codes and any(
-        2 * n > len(lines) and code in _list_current_currencies() for code, n in codes.items()
-    )
+    return currency not in codes and any(2 * n > len(lines) and is_current_currency(code) for code, n in codes.items())
 
 
 def _list_languages(text: str) -> list[str]:
@@ -100,24 +92,3 @@ def _load_months(language: str) -> dict[str, int]:
 
     months = Locale.parse(language).months["format"]
     return {name.casefold().strip("."): n for width in ("wide", "abbreviated") for n, name in months[width].items()}
-
-
-@cache
-def _load_currencies(language: str) -> dict[str, set[str]]:
-    from babel import Locale
-
-    locale = Locale.parse(language)
-    names = defaultdict(set)
-    current = _list_current_currencies()
-    for code, name in (*locale.currencies.items(), *locale.currency_symbols.items()):
-        if code in current:
-            names[name.casefold()].add(str(code))
-    return names
-
-
-@cache
-def _list_current_currencies() -> set[str]:
-    from babel.core import get_global
-    from babel.numbers import get_territory_currencies
-
-    return {code for country in get_global("territory_currencies") for code in get_territory_currencies(country)}

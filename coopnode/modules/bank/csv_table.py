@@ -6,21 +6,23 @@ import csv
 import io
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import date
 from functools import lru_cache
 from itertools import islice
-from typing import NamedTuple
+from pathlib import Path
 
 from coopnode.common.errors import ParseError
-from coopnode.modules.bank.csv_columns import guess_columns
-from coopnode.modules.bank.csv_inference import parse_hundredths
+from coopnode.modules.bank.csv_columns import match_headings, parse_hundredths
 from coopnode.modules.bank.csv_locale import find_month
+from coopnode.shop.imports.grid.recipes import RecipeBook
+from coopnode.shop.imports.table_sources import RawRow, TableHeader, TableSource, build_header
 
 DATE_ORDERS = ("dmy", "mdy", "ymd")
 MAX_SAMPLE_ROWS = 200
-MAX_SAMPLE_COLUMNS = 100
+_MAX_COLUMNS = 300
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 60
 _DATE = re.compile(
@@ -28,46 +30,45 @@ _DATE = re.compile(
     r"\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
 )
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
-CsvRow = tuple[int, list[str]]
-"""A line number and its cells."""
 
 
-class CsvTable(NamedTuple):
-    """The cells above the header, the header, which is blank if there is none, and the rows below it."""
+@dataclass(frozen=True)
+class BankTable(TableSource):
+    """A CSV file in memory, where the files of an archive are too."""
 
-    preamble: list[str]
-    header: list[str]
-    rows: list[CsvRow]
+    text: str
+    delimiter: str
+
+    def iter_raw_rows(self) -> Iterator[RawRow]:
+        reader = csv.reader(io.StringIO(self.text, newline=""), skipinitialspace=True, delimiter=self.delimiter)
+        try:
+            for cells in reader:
+                yield RawRow(reader.line_num, reader.line_num, reader.line_num, list(map(_clean, cells)))
+        except csv.Error as error:
+            raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file") from error
 
 
-def split_table(text: str) -> CsvTable:
-    """Return the parts of a file. Raises ParseError if it has no table."""
-    delimiter = max(_DELIMITERS, key=lambda char: _score(text, char))
-    reader = csv.reader(io.StringIO(text, newline=""), skipinitialspace=True, delimiter=delimiter)
-    try:
-        rows = [(reader.line_num, list(map(_clean, cells))) for cells in reader if "".join(cells).strip()]
-    except csv.Error as error:
-        raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file") from error
-    head = [cells[:MAX_SAMPLE_COLUMNS] for _, cells in rows[:_MAX_PREAMBLE_ROWS]]
-    entries = [index for index, cells in enumerate(head) if is_entry(cells)]
-    # The header is the fullest row of plain words, and no transaction lies above it.
-    headers = [
-        (_is_header(cells), sum(map(bool, cells)), -index)
-        for index, cells in enumerate(head)
-        if _is_header(cells) or (entries and index < entries[-1] and _is_caption(head, index, entries))
-    ]
-    if not headers and not entries:
+def open_table(text: str, recipes: RecipeBook) -> TableSource:
+    """Find the delimiter and the header. Raises ParseError if the text has no table."""
+    table = BankTable(Path(), TableHeader(0, (), ()), text, max(_DELIMITERS, key=lambda char: _score(text, char)))
+    rows = list(islice(table.iter_body(), _MAX_PREAMBLE_ROWS))
+    widths = [sum(map(bool, row.cells)) for row in rows]
+    if max(widths, default=0) < 2 or max(len(row.cells) for row in rows) > _MAX_COLUMNS:
         raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file")
-    if headers:
-        index = next((-row[2] for row in headers if row[0]), -max(headers)[2])
-        header = rows[index][1]
-        body = rows[index + 1 :]
-    else:
-        header = [""] * max(len(head[other]) for other in entries)
-        body = rows[(index := entries[0]) :]
-    return CsvTable(
-        [cell for cells in head[:index] for cell in cells], header, [row for row in body if row[1] != header]
-    )
+    saved = [row for row in rows if recipes.find(build_header(row.number, row.cells).columns)]
+    if named := saved or [row for row in rows if _is_header(row.cells)]:
+        return table.select_header(named[0].number)
+    # Otherwise it is the fullest row of plain words with no transaction above it.
+    head = [row.cells for row in rows]
+    entries = [index for index, cells in enumerate(head) if is_entry(cells)]
+    captions = [
+        index
+        for index in range(len(rows))
+        if not entries or (index < entries[-1] and _is_caption(head, index, entries))
+    ]
+    if captions:
+        return table.select_header(rows[max(captions, key=widths.__getitem__)].number)
+    return table.drop_header(0, max(len(head[index]) for index in entries))
 
 
 def is_entry(cells: Sequence[str]) -> bool:
@@ -92,19 +93,19 @@ def _clean(cell: str) -> str:
     return "" if text in ("—", "--") else text
 
 
-def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
+def _score(text: str, delimiter: str) -> tuple[bool, int, int, int]:
     """Rate a delimiter by whether it yields a known header, and then by how many rows have the same width."""
     try:
         rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
     except csv.Error:
-        return False, 0, 0
+        return False, 0, 0, 0
     widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(is_date, map(_clean, cells))))
     width, count = widths.most_common(1)[0] if widths else (0, 0)
-    return any(map(_is_header, rows)), count, width
+    return any(map(_is_header, rows)), count, width, sum(map(len, rows))
 
 
 def _is_header(cells: Sequence[str]) -> bool:
-    columns = guess_columns(cells)
+    columns = match_headings(cells)
     return "date" in columns and not columns.keys().isdisjoint({"amount", "credit"})
 
 
@@ -141,23 +142,13 @@ def _parse_month(text: str) -> int:
     return _MONTHS.index(text.lower()) + 1 if text.lower() in _MONTHS else find_month(text)
 
 
-def detect_date_order(texts: list[str], others: list[str], decimal: str | None, usual: str) -> str:
-    """Prefer the order in which these and the *others* are dates, then the one that sorts them, then the *usual*."""
-    texts = list(dict.fromkeys(texts))
-    days = {order: [day for text in texts if (day := parse_date(text, order))] for order in DATE_ORDERS}
-    ranks = {
-        order: (
-            len(row),
-            sum(bool(parse_date(text, order)) for text in others),
-            len(row) > 3 and sorted(row) in (row, row[::-1]),
-            order == usual,
-        )
-        for order, row in days.items()
-    }
-    order = max(("dmy", "mdy"), key=ranks.__getitem__)
-    # No country with a decimal comma writes the month first.
-    is_tie = days["dmy"] != days["mdy"] and ranks["dmy"] == ranks["mdy"] and decimal != ","
-    years = {name: len({day.year for day in row}) for name, row in days.items()}
-    if is_tie or (len(days["ymd"]) == len(texts) and years["ymd"] < years[order]):
-        raise ParseError("the dates could have the day or the month first; choose the date format")
-    return order
+def list_date_orders(texts: Iterable[str]) -> list[str]:
+    """Return the orders that read the most dates. If there are several, they give different days."""
+    distinct = list(dict.fromkeys(texts))
+    days = {order: tuple(day for text in distinct if (day := parse_date(text, order))) for order in DATE_ORDERS}
+    years = {order: len({day.year for day in days[order]}) for order in days}
+    most = max(map(len, days.values()))
+    orders = [order for order in DATE_ORDERS if len(days[order]) == most]
+    if len(orders) > 1 and "ymd" in orders and years["ymd"] >= years[orders[0]]:  # Two-digit years rarely come first.
+        orders.remove("ymd")
+    return orders[:1] if len({days[order] for order in orders}) == 1 else orders

@@ -9,7 +9,8 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 from coopnode.common.errors import ParseError, truncate_input
-from coopnode.common.money import currency_exponent
+from coopnode.common.i18n import Message
+from coopnode.common.money import currency_exponent, format_minor
 
 MAX_AMOUNT_MINOR = 2**53
 StatementFormat = Literal["camt.052", "camt.053", "camt.054", "MT940", "OFX", "BAI2", "CSV"]
@@ -55,6 +56,24 @@ class BankStatement(Struct, frozen=True):
         if self.opening_minor is None or self.closing_minor is None:
             return None
         return self.closing_minor - self.opening_minor - sum(entry.amount_minor for entry in self.entries)
+
+
+def describe_balances(statement: BankStatement) -> Message:
+    """Say whether the entries lead from the opening to the closing balance."""
+    if statement.opening_minor is None or statement.closing_minor is None:
+        return Message("It has no opening and closing balance to check against.")
+    opening, closing, difference = (
+        format_minor(minor, statement.currency)
+        for minor in (statement.opening_minor, statement.closing_minor, abs(statement.difference_minor or 0))
+    )
+    if not statement.difference_minor:
+        return Message("The entries add up from {opening} to {closing}.", opening=opening, closing=closing)
+    return Message(
+        "The entries do not add up from {opening} to {closing}: they are off by {difference}.",
+        opening=opening,
+        closing=closing,
+        difference=difference,
+    )
 
 
 def to_minor(amount: Decimal, currency: str) -> int:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.i18n import Message
-from coopnode.common.money import format_minor, format_money, parse_price_input
+from coopnode.common.money import format_money, parse_price_input
 from coopnode.modules.bank import recovery, service, short_payments, views
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
-from coopnode.modules.bank.models import BankStatement
+from coopnode.modules.bank.models import describe_balances
 from coopnode.modules.bank.rpc_schemas import (
     PAGE_SIZE,
     UNBALANCED_STATEMENT,
@@ -56,7 +55,7 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
         if statement.difference_minor and not request.ignore_balances:
             raise InvalidInputError(
                 "Nothing was imported. {reason} The file may be incomplete or edited; download it again.",
-                reason=_describe_balances(statement),
+                reason=describe_balances(statement),
                 code=UNBALANCED_STATEMENT,
             )
     # Files that were joined together may repeat a whole statement.
@@ -73,7 +72,7 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
     return BankImportReport(
         **asdict(result),
         statements=[
-            StatementSummary(item.format, item.account, len(item.entries), _describe_balances(item))
+            StatementSummary(item.format, item.account, len(item.entries), describe_balances(item))
             for item in statements
         ],
         duplicate_count=duplicate_count + entry_count - distinct_count,
@@ -228,23 +227,6 @@ def export_transfers(tx: Transaction, context: NodeContext, request: ExportTrans
     rows = rows or tx.table(OrderTable).search(unpaid, tx.table(OrderTable).count(unpaid), sort="date")
     thread_ids = [row.thread_id for row in rows if row.side == OrderSide.BUYER]
     return transfers.build_transfer_file(tx, context, thread_ids, debtor, request.execution_date)
-
-
-def _describe_balances(statement: BankStatement) -> Message:
-    if statement.opening_minor is None or statement.closing_minor is None:
-        return Message("It has no opening and closing balance to check against.")
-    opening, closing, difference = (
-        format_minor(minor, statement.currency)
-        for minor in (statement.opening_minor, statement.closing_minor, abs(statement.difference_minor or 0))
-    )
-    if not statement.difference_minor:
-        return Message("The entries add up from {opening} to {closing}.", opening=opening, closing=closing)
-    return Message(
-        "The entries do not add up from {opening} to {closing}: they are off by {difference}.",
-        opening=opening,
-        closing=closing,
-        difference=difference,
-    )
 
 
 def _require_transaction(tx: Transaction, transaction_id: str) -> BankTransactionRow:

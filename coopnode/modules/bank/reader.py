@@ -7,12 +7,16 @@ import io
 import re
 import zipfile
 import zlib
+from collections.abc import Callable
+from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.modules.bank.camt_reader import read_camt
 from coopnode.modules.bank.csv_locale import get_code_page
 from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
+from coopnode.modules.bank.csv_table import open_table
 from coopnode.modules.bank.models import BankStatement
+from coopnode.shop.imports.table_sources import TableSource
 
 MAX_FILE_BYTES = 20 * 1024 * 1024
 _MAX_LINES = 1_000_000
@@ -34,6 +38,16 @@ def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
     """
     _check_size(len(data))
     return [statement for content in _unpack(data) or [data] for statement in _read_file(content, layout)]
+
+
+def find_table(data: bytes, layout: CsvLayout) -> TableSource | None:
+    """Return the table of a single CSV file, which may be zipped, or None. Raises InvalidInputError."""
+    _check_size(len(data))
+    content, *others = _unpack(data) or [data]
+    text = _decode(content, layout.country)
+    with suppress(ParseError):  # `read_statements` reports it
+        return None if others or _find_reader(content, text) else open_table(text, layout.recipes)
+    return None
 
 
 def _check_size(size_bytes: int) -> None:
@@ -66,29 +80,35 @@ def _unpack(data: bytes) -> list[bytes]:
 
 def _read_file(data: bytes, layout: CsvLayout) -> list[BankStatement]:
     try:
-        if data.startswith((b"PK\x03\x04", b"%PDF")):
-            raise ParseError("it is an archive, a spreadsheet or a PDF; unpack it or export it in another format")
         text = _decode(data, layout.country)
-        if _OFX_START.match(text):
-            from coopnode.modules.bank.ofx_reader import read_ofx
-
-            return read_ofx(text)
-        if text.lstrip().startswith("<"):
-            return read_camt(data)
-        blocks = (text[end - _MAX_LINE_CHARS : end] for end in range(_MAX_LINE_CHARS, len(text), _MAX_LINE_CHARS))
-        if text.count("\n") > _MAX_LINES or any("\n" not in block and "\r" not in block for block in blocks):
-            raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file")
-        if _BAI2_START.match(text):
-            from coopnode.modules.bank.bai2_reader import read_bai2
-
-            return read_bai2(text)
-        if _is_mt940(text):
-            from coopnode.modules.bank.mt940_reader import read_mt940
-
-            return read_mt940(text)
-        return [read_csv(text, layout)]
+        read = _find_reader(data, text)
+        return read(text) if read else [read_csv(text, layout)]
     except ParseError as error:
         raise InvalidInputError("This file cannot be read as a bank statement: {reason}.", reason=error) from error
+
+
+def _find_reader(data: bytes, text: str) -> Callable[[str], list[BankStatement]] | None:
+    """Return the reader for a standard format, or None if the file may be CSV. Raises ParseError."""
+    if data.startswith((b"PK\x03\x04", b"%PDF")):
+        raise ParseError("it is an archive, a spreadsheet or a PDF; unpack it or export it in another format")
+    if _OFX_START.match(text):
+        from coopnode.modules.bank.ofx_reader import read_ofx
+
+        return read_ofx
+    if text.lstrip().startswith("<"):
+        return lambda _: read_camt(data)
+    blocks = (text[end - _MAX_LINE_CHARS : end] for end in range(_MAX_LINE_CHARS, len(text), _MAX_LINE_CHARS))
+    if text.count("\n") > _MAX_LINES or any("\n" not in block and "\r" not in block for block in blocks):
+        raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file")
+    if _BAI2_START.match(text):
+        from coopnode.modules.bank.bai2_reader import read_bai2
+
+        return read_bai2
+    if _is_mt940(text):
+        from coopnode.modules.bank.mt940_reader import read_mt940
+
+        return read_mt940
+    return None
 
 
 def _is_mt940(text: str) -> bool:

@@ -309,7 +309,9 @@ class FeedScheduler:
             from coopnode.shop.imports.review import FileReading  # loads every format
 
             country = await self._host.read(get_shop_country, context)
-            options = import_pipeline.ImportOptions(currency, fetched.format_name)
+            options = import_pipeline.ImportOptions(
+                currency, fetched.format_name, is_currency_stated=currency != context.config.currency
+            )
             now_ms = context.env.now_ms()
             reading = await asyncio.to_thread(
                 FileReading, context.data_dir, fetched.file, options, country, fetched.report, now_ms

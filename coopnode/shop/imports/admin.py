@@ -1,219 +1,208 @@
-"""Inventory upload page, with the same column mapping and report as `coopnode stock import`.
+"""The product import page.
 
-Nothing is imported if a row is invalid, unless the member chooses to skip bad rows. A file that needs column mapping,
-a preview or a confirmation is stored until the next step, one file at a time.
+A file in a familiar layout is imported at once if nothing about it is doubtful. Any other becomes a draft, which the
+seller corrects in the grid. Nothing is imported if a row is invalid, unless they choose to skip it.
 """
 
 from __future__ import annotations
 
 import asyncio
 import hashlib
-import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
+from functools import cached_property
 from pathlib import Path
 from typing import TypeVar
 
 from aiohttp import web
 
-from coopnode.common import i18n
-from coopnode.common.errors import InvalidInputError, NodeError, ParseError
-from coopnode.common.i18n import Message, translate_message
+from coopnode.common.errors import InvalidInputError, NodeError, TranslatableError
+from coopnode.common.i18n import Message
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.node.server.request_bodies import MAX_FORM_FIELDS, MultipartBody
-from coopnode.shop.imports import column_mapping, runner
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.shop.imports import pipeline as import_pipeline
-from coopnode.shop.imports.column_suggestions import propose_mapping, suggest_mapping
-from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.reader import has_vendor_format, open_table
+from coopnode.shop.imports import runner
+from coopnode.shop.imports.grid.editor import Draft, GridEditor
+from coopnode.shop.imports.grid.views import build_view
+from coopnode.shop.imports.product_grid import ProductTarget
 from coopnode.shop.imports.rpc_schemas import BeginImport, ContinueImport, GetLastImport, UndoImport
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
-from coopnode.shop.imports.table_sources import UnknownColumnsError, UnreadableFileError
+from coopnode.shop.imports.table_sources import UnreadableFileError
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.redirects import see_other
 
 MAX_FILE_BYTES = 100 * 1024 * 1024
 
 _MAX_FIELD_BYTES = 200
 _UPLOAD_TIMEOUT_S = 15 * 60
 """Limits how long one upload can block others."""
-_DEFAULT_CONTEXT: Json = {
-    "outcome": None,
-    "options": None,
-    "columns": None,
-    "file": "",
-    "undone": False,
-}
+PATH = "/admin/stock/import"
 T = TypeVar("T")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the inventory import routes."""
-    node = admin.node
-    import_lock = asyncio.Lock()  # a double submit must not delete the first request's file
+    page = _ImportPage(admin)
+    yield admin.page_route(PATH, page.show, GetLastImport)
+    yield admin.upload_route(PATH, page.upload_file, BeginImport)
+    yield admin.form_route(f"{PATH}/continue", page.continue_import, ContinueImport)
+    yield admin.form_route(f"{PATH}/undo", page.undo_import, UndoImport)
 
-    def get_upload_dir() -> Path:
-        """Return the directory that holds an uploaded inventory file until it is imported."""
-        return node.context.data_dir.path / "import"
 
-    async def show_upload_form(request: web.Request) -> web.StreamResponse:
-        """Show the form for uploading an inventory file."""
-        return await render(request, {})
+class _ImportPage:
+    def __init__(self, admin: AdminAuth) -> None:
+        self._admin = admin
+        self._lock = asyncio.Lock()  # a double submit must not delete the first request's file
 
-    async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
-        fields = {"fields": column_mapping.FIELD_LABELS, "last_import": await admin.execute(request, GetLastImport())}
-        return await admin.render_page(
-            request, "admin/inventory_import.html", _DEFAULT_CONTEXT | fields | values, status=status
-        )
+    @cached_property
+    def _editor(self) -> GridEditor:
+        return GridEditor(self._admin.node.context.data_dir, ProductTarget.name)
 
-    async def upload_file(request: web.Request) -> web.StreamResponse:
-        """Import an uploaded file, preview it, or ask for a column mapping."""
-        async with import_lock:
-            await asyncio.to_thread(_reset_upload_dir, get_upload_dir())
+    async def show(self, request: web.Request) -> web.StreamResponse:
+        """Show the draft with all its rows checked, or else the upload form."""
+        target = await self._create_target(request.query)
+        async with self._lock:
+            draft = await asyncio.to_thread(self._editor.load, target)
+        return await self._render(request, target, draft)
+
+    async def upload_file(self, request: web.Request) -> web.StreamResponse:
+        """Import an uploaded file, or show it in the grid."""
+        async with self._lock:
             try:
                 async with asyncio.timeout(_UPLOAD_TIMEOUT_S):
-                    file, form = await _receive_upload(request, admin.get_session_token(request), get_upload_dir())
+                    file, form = await _receive_upload(request, self._admin.get_session_token(request), self._editor)
+                target = await self._create_target(form)
+                draft = await asyncio.to_thread(self._editor.start, target, file)
             except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
-                await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-                return await render(
-                    request,
-                    {"errors": FormErrors.of(translate_message(error) or i18n._("Please upload the file again."))},
-                    400,
+                await asyncio.to_thread(self._editor.discard)
+                reason = (
+                    error
+                    if isinstance(error, TranslatableError)
+                    else InvalidInputError("Please upload the file again.")
                 )
-            return await process_file(request, file, form)
+                return await self._render(request, await self._create_target({}), error=reason)
+            if draft.needs_review:
+                return await self._render(request, target, draft, is_quick=True)
+            return await self._import(request, target, draft, confirmed=None)
 
-    async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
-        """Continue an inventory import with the previously uploaded file and the submitted column mapping."""
-        async with import_lock:
-            return await continue_locked(request, form)
-
-    async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
-        file = next(iter(get_upload_dir().glob("*")), None)
-        if file is None or _identify_upload(file) != form.get("file"):
-            return await render(request, {"errors": FormErrors.of(i18n._("Please upload the file again."))}, 400)
-        if "column-0" in form:
+    async def continue_import(self, request: web.Request, form: Form) -> web.StreamResponse:
+        """Correct, preview, import or discard the draft."""
+        target = await self._create_target(form)
+        async with self._lock:
             try:
-                await asyncio.to_thread(_save_column_mapping, admin, file, form)
-            except ParseError as error:
-                error_message = Message("{reason:sentence}", reason=error).translate()
-                values = await asyncio.to_thread(_get_column_mapping, admin, file, form)
-                values |= {"file": form["file"], "options": parse_options(form), "errors": FormErrors.of(error_message)}
-                return await render(request, values, 400)
-        return await process_file(request, file, form)
+                draft = await asyncio.to_thread(self._editor.correct, target, form)
+            except TranslatableError as error:
+                current = await asyncio.to_thread(self._editor.load, target)
+                return await self._render(request, target, current, error=error, is_quick=True)
+            if "discard" in form:
+                await asyncio.to_thread(self._editor.discard)
+                return see_other(PATH)
+            if "correct" in form or draft.version != form["file"]:
+                return await self._render(request, target, draft, is_quick=True)
+            return await self._import(request, target, draft, form.get("confirmed", "").split())
 
-    def parse_options(form: Form) -> ImportOptions:
-        return ImportOptions(
-            node.context.config.currency,
+    async def undo_import(self, request: web.Request, form: Form) -> web.StreamResponse:
+        """Undo the import that the page showed as the last one."""
+        shown_ms = form.get("imported_at_ms", "")
+        imported_at_ms = int(shown_ms) if shown_ms.isdecimal() and len(shown_ms) < 16 else 0
+        target = await self._create_target({})
+        try:
+            await self._run_locked(request, lambda execute: runner.undo_import(execute, imported_at_ms))
+        except NodeError as error:
+            return await self._render(request, target, error=NodeError(error.message, status=409))
+        return await self._render(request, target, is_undone=True)
+
+    async def _create_target(self, form: Mapping[str, str]) -> ProductTarget:
+        context = self._admin.node.context
+        options = ImportOptions(
+            context.config.currency,
             keep_going=form.get("skip_bad_rows") == "1",
             is_complete=form.get("complete") == "1",
             dry_run=form.get("preview") == "1",
             allow_free=form.get("allow_free") == "1",
         )
+        country = await self._admin.node.read(get_shop_country, context)
+        return ProductTarget(context.data_dir, options, country, context.env.now_ms())
 
-    async def process_file(request: web.Request, file: Path, form: Form) -> web.StreamResponse:
-        data_dir = node.context.data_dir
-        options = parse_options(form)
+    async def _import(
+        self, request: web.Request, target: ProductTarget, draft: Draft, confirmed: list[str] | None
+    ) -> web.Response:
+        """Import the draft unless it raises new questions. `confirmed` is None if the seller has not seen it yet."""
 
         def confirm(outcome: ImportOutcome) -> bool:
-            return form.get("confirmed") == _hash_questions(outcome)
+            return set(map(_hash_question, outcome.questions)) <= set(confirmed or ())
 
-        values: Json = {"file": _identify_upload(file), "options": options}
+        def run(execute: runner.RpcExecutor) -> ImportOutcome:
+            data_dir = self._admin.node.context.data_dir
+            table = None if confirmed is None else draft.table
+            return runner.run_import(execute, data_dir, draft.file, target.options, confirm, table=table)
+
         try:
-            outcome = await run_locked(
-                request, lambda execute: runner.run_import(execute, data_dir, file, options, confirm)
-            )
-        except UnknownColumnsError:
-            return await render(request, values | await asyncio.to_thread(_get_column_mapping, admin, file))
+            outcome = await self._run_locked(request, run)
         except (NodeError, UnreadableFileError) as error:
-            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-            status = error.status if isinstance(error, NodeError) else 400
-            return await render(request, {"errors": FormErrors.of(error)}, status)
+            if draft.table is None:
+                await asyncio.to_thread(self._editor.discard)
+            return await self._render(request, target, draft if draft.table else None, error=error, is_quick=True)
         if outcome.is_imported:
-            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-        elif options.dry_run or outcome.questions:
-            values |= await asyncio.to_thread(_get_column_mapping, admin, file)
-        return await render(request, values | {"outcome": outcome, "confirmation": _hash_questions(outcome)})
+            await asyncio.to_thread(self._editor.discard)
+        return await self._render(request, target, None if outcome.is_imported else draft, outcome)
 
-    async def undo_import(request: web.Request, form: Form) -> web.StreamResponse:
-        """Undo the import that the page showed as the last one."""
-        shown_ms = form.get("imported_at_ms", "")
-        imported_at_ms = int(shown_ms) if shown_ms.isdecimal() and len(shown_ms) < 16 else 0
-        try:
-            await run_locked(request, lambda execute: runner.undo_import(execute, imported_at_ms))
-        except NodeError as error:
-            return await render(request, {"errors": FormErrors.of(error)}, 409)
-        return await render(request, {"undone": True})
-
-    async def run_locked(request: web.Request, work: Callable[[runner.RpcExecutor], T]) -> T:
+    async def _run_locked(self, request: web.Request, work: Callable[[runner.RpcExecutor], T]) -> T:
         """Run `work` in a thread with the import lock, which it keeps to the end even if the request is canceled."""
         loop = asyncio.get_running_loop()
 
         def execute(operation: RpcRequest[ResultT]) -> ResultT:
-            return asyncio.run_coroutine_threadsafe(admin.execute(request, operation), loop).result()
+            return asyncio.run_coroutine_threadsafe(self._admin.execute(request, operation), loop).result()
 
         def run() -> T:
-            with import_pipeline.acquire_import_lock(node.context.data_dir):
+            with import_pipeline.acquire_import_lock(self._admin.node.context.data_dir):
                 return work(execute)
 
         return await asyncio.to_thread(run)
 
-    yield admin.page_route("/admin/stock/import", show_upload_form, GetLastImport)
-    yield admin.upload_route("/admin/stock/import", upload_file, BeginImport)
-    yield admin.form_route("/admin/stock/import/continue", continue_import, ContinueImport)
-    yield admin.form_route("/admin/stock/import/undo", undo_import, UndoImport)
+    async def _render(
+        self,
+        request: web.Request,
+        target: ProductTarget,
+        draft: Draft | None = None,
+        outcome: ImportOutcome | None = None,
+        *,
+        error: TranslatableError | None = None,
+        is_quick: bool = False,
+        is_undone: bool = False,
+    ) -> web.Response:
+        grid = await asyncio.to_thread(
+            build_view, self._editor, target, draft, request.query.get("grid_page", ""), is_quick=is_quick
+        )
+        questions = outcome.questions if outcome and draft else []
+        # For a familiar layout, the import's own questions also say what is different this time.
+        if grid and draft and not (outcome and draft.is_familiar):
+            questions = grid.findings.questions + (outcome.preview.warnings if outcome and outcome.preview else [])
+        values: Json = {
+            "draft": draft,
+            "grid": grid,
+            "outcome": outcome,
+            "options": target.options,
+            "questions": questions,
+            "confirmation": " ".join(map(_hash_question, questions)),
+            "errors": FormErrors.of(error) if error else {},
+            "undone": is_undone,
+            "last_import": await self._admin.execute(request, GetLastImport()),
+        }
+        status = getattr(error, "status", 400) if error else 200
+        return await self._admin.render_page(request, "admin/inventory_import.html", values, status=status)
 
 
-def _hash_questions(outcome: ImportOutcome) -> str:
-    """Identify the questions, so that a confirmation counts only for those that the seller has seen."""
-    return hashlib.sha256("\n".join(map(str, outcome.questions)).encode()).hexdigest()[:32]
+def _hash_question(question: Message) -> str:
+    """Identify a question, so that a confirmation counts only for those that the seller has seen."""
+    return hashlib.sha256(str(question).encode(errors="replace")).hexdigest()[:16]
 
 
-def _identify_upload(file: Path) -> str:
-    """Tell an upload from a later one with the same name, which the seller has not reviewed."""
-    return str(file.stat().st_mtime_ns)
-
-
-def _parse_mapping(columns: tuple[str, ...], form: Form) -> dict[str, str]:
-    return {column: form.get(f"column-{index}", "") for index, column in enumerate(columns)}
-
-
-def _get_column_mapping(admin: AdminAuth, file: Path, form: Form | None = None) -> Json:
-    """Return the template context for mapping an uploaded file's columns to listing fields, with suggestions."""
-    saved_mappings = import_pipeline.load_column_mappings(admin.node.context.data_dir)
-    try:
-        table = open_table(file, saved_mappings)
-    except UnreadableFileError:
-        return {}  # not tabular: the format defines the fields
-    mapping = _parse_mapping(table.columns, form) if form else saved_mappings(table.names)
-    if mapping is None and has_vendor_format(table):
-        return {}
-    return {"columns": suggest_mapping(table, mapping)}
-
-
-def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
-    """Save the submitted column mapping. Raises ParseError if it is invalid."""
-    data_dir = admin.node.context.data_dir
-    table = open_table(file, saved := import_pipeline.load_column_mappings(data_dir))
-    mapping = _parse_mapping(table.columns, form)
-    column_mapping.validate_mapping(mapping)
-    is_native = native_csv.matches_format(table.names) and mapping == column_mapping.get_native_mapping(table)
-    if saved(table.names) or not is_native or propose_mapping(table):  # else it would be a new layout
-        import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
-
-
-def _remove_upload_dir(upload_dir: Path) -> None:
-    shutil.rmtree(upload_dir, ignore_errors=True)
-
-
-def _reset_upload_dir(upload_dir: Path) -> None:
-    """Delete the previous upload and recreate the directory."""
-    _remove_upload_dir(upload_dir)
-    upload_dir.mkdir(mode=0o700)
-
-
-async def _receive_upload(request: web.Request, session_token: str, upload_dir: Path) -> tuple[Path, dict[str, str]]:
-    """Save the uploaded file in `upload_dir` and return its path and the other form fields.
+async def _receive_upload(request: web.Request, session_token: str, editor: GridEditor) -> tuple[Path, dict[str, str]]:
+    """Save the uploaded file and return its path and the other form fields.
 
     The CSRF token must precede the file, so a forged upload is never written to disk.
     """
@@ -229,8 +218,7 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
         csrf.check_csrf_token(session_token, form)
         if not part.filename:
             break
-        # Use only the base name (shown in the report), never a client-supplied path.
-        file = upload_dir / (Path(part.filename.replace("\\", "/")).name[:100] or "stock.csv")
+        file = await asyncio.to_thread(editor.prepare_upload, part.filename)
         size = 0
         with file.open("wb") as output:
             while data := await body.read_chunk():

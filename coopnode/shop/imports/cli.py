@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from getpass import getuser
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,8 +25,7 @@ from coopnode.shop.imports.rpc_schemas import ExportInventory, GetLastImport, Im
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
 
 if TYPE_CHECKING:
-    from coopnode.shop.imports.column_mapping import ColumnMapping
-    from coopnode.shop.imports.column_suggestions import ColumnSuggestion
+    from coopnode.shop.imports.grid.recipes import Recipe
     from coopnode.shop.imports.table_sources import TableSource
 
 
@@ -64,7 +64,7 @@ def import_inventory(
     invalid, nothing is imported unless you use --keep-going. If the layout is new, or prices or stock
     change implausibly, you are asked first. `coopnode stock undo-import` reverses the import.
 
-    A confirmed layout is saved for future files with the same header.
+    A confirmed layout, with any corrections made on the import page, applies to future files with the same header.
     """
     state.data_dir.check_exists()
     _check_readable(file)
@@ -76,7 +76,9 @@ def import_inventory(
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
         if interactive or changes:
             choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
-        options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored, allow_free)
+        options = ImportOptions(
+            currency_code, format_name, keep_going, complete, dry_run, ignored, allow_free, bool(currency)
+        )
         with ExitStack() as display:
             display.callback(sys.setswitchinterval, sys.getswitchinterval())
             sys.setswitchinterval(0.0005)  # The thread that sends a batch waits for the GIL several times.
@@ -255,45 +257,50 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence
     Raises InvalidInputError for an invalid mapping, and an error if the file is unreadable.
     """
     from coopnode.shop.imports import column_mapping
-    from coopnode.shop.imports.column_suggestions import suggest_mapping
+    from coopnode.shop.imports.column_suggestions import propose_recipe
+    from coopnode.shop.imports.grid.recipes import save_recipe
     from coopnode.shop.imports.reader import has_vendor_format, open_table
 
-    saved_mapping = import_pipeline.load_column_mappings(data_dir, file)
-    table = open_table(file, saved_mapping)
-    if not changes and saved_mapping(table.names) is None and has_vendor_format(table):
+    recipes = import_pipeline.load_recipes(data_dir, file)
+    table = open_table(file, recipes)
+    saved = recipes.find(table.columns)
+    if not changes and (saved is None or saved.uses_format) and has_vendor_format(table):
         output.print_note(f"{file.name} has a known format and needs no mapping. To override it, use --column.")
         return
     if file.with_name(sidecar := file.name + import_pipeline.SIDECAR_SUFFIX).exists():
         raise InvalidInputError("The columns are mapped by {name}. Edit or remove that file.", name=sidecar)
-    suggestions = suggest_mapping(table, saved_mapping(table.names))
-    mapping = {column: suggestion.field for column, suggestion in zip(table.columns, suggestions, strict=True)}
+    proposal = propose_recipe(table)
+    recipe = saved or proposal.recipe
     for change in changes:
-        _apply_change(mapping, change)
+        recipe = _apply_change(recipe, change)
     while interactive:
-        _print_mapping(table, suggestions, mapping)
+        _print_mapping(table, recipe, {} if saved else proposal.doubts)
         reply = click.prompt("Press Enter to accept, or change a column (VK=price)", default="", show_default=False)
         try:
             if not reply.strip():
-                column_mapping.validate_mapping(mapping)
+                column_mapping.validate_mapping(recipe.fields)
                 break
-            _apply_change(mapping, reply)
+            recipe = _apply_change(recipe, reply)
         except (ParseError, InvalidInputError) as error:
             output.print_note(str(error))
     try:
-        column_mapping.validate_mapping(mapping)
+        column_mapping.validate_mapping(recipe.fields)
     except ParseError as error:
         raise InvalidInputError("{name}: {reason}.", name=file.name, reason=error) from error
-    import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
+    rivals = [column for column, field in proposal.doubts.items() if field == "price" and not recipe.fields.get(column)]
+    if len(rivals) > 1 and not (saved or interactive or recipe.find_columns(*column_mapping.PRICE_FIELDS)):
+        raise InvalidInputError("Several columns may be the price: {columns}. Choose one.", columns=", ".join(rivals))
+    save_recipe(data_dir.columns, recipe)
 
 
-def _apply_change(mapping: dict[str, str], change: str) -> None:
+def _apply_change(recipe: Recipe, change: str) -> Recipe:
     """Apply one column mapping, such as "VK=price" (column=field). The field's previous column is then ignored."""
-    from coopnode.shop.imports.column_mapping import FIELD_LABELS, IGNORED, REPEATABLE_FIELDS, UNDECIDED
+    from coopnode.shop.imports.column_mapping import FIELD_LABELS, REPEATABLE_FIELDS
 
     name, equals, field = change.rpartition("=")
     column = " ".join(name.split()).casefold()
     field = "_".join(field.casefold().split())
-    if not equals or column not in mapping:
+    if not equals or column not in recipe.fields:
         raise InvalidInputError(
             "'{change}' does not name a column: use COLUMN=FIELD, such as VK=price.", change=change[:60]
         )
@@ -303,24 +310,21 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
             field=field[:40],
             choices=", ".join(FIELD_LABELS),
         )
-    if field not in REPEATABLE_FIELDS:
-        for other, other_field in mapping.items():
-            if other_field.removesuffix(UNDECIDED) == field:
-                mapping[other] = IGNORED
-    mapping[column] = field
+    return recipe.assign(column, field, REPEATABLE_FIELDS)
 
 
-def _print_mapping(table: TableSource, suggestions: Iterable[ColumnSuggestion], mapping: ColumnMapping) -> None:
+def _print_mapping(table: TableSource, recipe: Recipe, doubts: Mapping[str, str]) -> None:
+    examples = [row.cells for row in islice(table.iter_body(), 3)]
     rows = [
         (
-            suggestion.name,
-            mapping[column] or "-",
-            suggestion.reason if mapping[column] == suggestion.field else suggestion.reason.USER_CHOICE,
-            ", ".join(example[:30] for example in suggestion.examples),
+            table.header[index],
+            recipe.fields.get(column) or "-",
+            f"{doubts[column]}?" if column in doubts else "",
+            ", ".join(cells[index][:30] for cells in examples if index < len(cells)),
         )
-        for column, suggestion in zip(table.columns, suggestions, strict=True)
+        for index, column in enumerate(table.columns)
     ]
-    output.print_table(("column", "field", "reason", "example"), rows)
+    output.print_table(("column", "field", "check", "example"), rows)
 
 
 @define_command(

@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping, Sequence
-from enum import StrEnum
-from itertools import islice
+from collections.abc import Mapping, Sequence
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.shop.imports.column_names import STOCK_NAME
 from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.table_sources import TableRow, TableSource
+from coopnode.shop.imports.table_sources import TableSource
 
 IGNORED = ""
 """The mapping target for a column that is not imported."""
-UNDECIDED = "?"
-"""Follows the field of columns that fit it equally well, as in "price?". The user has to choose one."""
 ATTRIBUTE_FIELD = "attribute"
 """The mapping target for a column that becomes a product attribute named after the column."""
 SIZE_PRICE_FIELD = "variant_price"
 """The mapping target for each of several columns with the prices of a variant, such as "500 g"."""
+PRICE_FIELDS = ("price", SIZE_PRICE_FIELD)
 REPEATABLE_FIELDS = (IGNORED, ATTRIBUTE_FIELD, SIZE_PRICE_FIELD)
 FIELD_LABELS: dict[str, str] = {
     "sku": "SKU",
@@ -75,45 +71,8 @@ FIELD_LABELS: dict[str, str] = {
     ATTRIBUTE_FIELD: "Attribute",
 }
 """The fields that a column can map to, with the labels shown to sellers."""
-_SAMPLE_ROWS = 2_000
-
-
-class MappingReason(StrEnum):
-    """Why a listing field was suggested for a column of an imported table."""
-
-    USER_CHOICE = "selected by you"
-    NAME = "the column name matches"
-    PART_OF_NAME = "a word in the column name matches"
-    BARCODES = "the values are valid barcodes"
-    IMAGES = "the values are image URLs"
-    LINKS = "the values are URLs"
-    MONEY = "the values are amounts of money"
-    COUNTS = "the values are numbers"
-    UNIQUE = "the values are unique"
-    SHORT_TEXT = "the values are short, distinct texts"
-    LONG_TEXT = "the values are long texts"
-    CURRENCIES = "the values are currency codes"
-    SIZES = "the values are pack sizes"
-    VARIANTS = "the values tell products of the same name apart"
-    AMBIGUOUS = "several columns fit: choose one"
-    NOT_FOR_BUYERS = "not a selling price or a stock level"
-    UNKNOWN = "not recognized"
-
-
-Assignments = dict[int, tuple[str, MappingReason]]
 ColumnMapping = Mapping[str, str]
 """Lowercase column name -> field. Columns that are not listed are skipped."""
-MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
-"""A function that returns the saved column mapping for a set of column names, or None."""
-
-
-def sample_columns(table: TableSource) -> list[list[str]]:
-    """Return the cells of the first products, by column."""
-    rows = [row for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow)]
-    rows = [row for row in rows if sum(map(bool, row.cells.values())) > 1] or rows  # without headings
-    rows = [row for row in rows if set(row.cells.values()) != set(table.header)]
-    no_value = re.compile(f"^{native_csv.NO_VALUE}$")
-    return [[no_value.sub("", row.get(column)) for row in rows] for column in table.columns]
 
 
 def get_native_mapping(table: TableSource) -> ColumnMapping:
@@ -139,12 +98,9 @@ def validate_mapping(mapping: ColumnMapping) -> None:
     if SIZE_PRICE_FIELD in mapping.values():
         fields += ["price", "sale_price"]  # One sale price cannot apply to all sizes.
     for field in fields:
-        name = field.removesuffix(UNDECIDED)
-        if name not in FIELD_LABELS:
+        if field not in FIELD_LABELS:
             raise ParseError("'{field}' is not a known field", field=field[:40])
-        if name not in fields:
-            raise ParseError("several columns may be '{field}': choose one of them", field=Message(FIELD_LABELS[name]))
-        if name == field and fields.count(field) > 1:
+        if fields.count(field) > 1:
             raise ParseError(
                 "two columns are mapped to '{field}': choose one of them", field=Message(FIELD_LABELS[field])
             )

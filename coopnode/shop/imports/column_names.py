@@ -38,6 +38,56 @@ _GROSS = re.compile(
 _CURRENCY = re.compile(r"\b(eur|usd|gbp|chf|cad|aud|nzd|jpy|sek|nok|dkk|pln|czk|huf|ron|inr|zar|mxn|brl|cny)\b")
 _MINOR_UNITS = re.compile(r"\b(cents?|centimes|pence|rappen)\b")
 _PRICE_UNIT = re.compile(r"(?:\b(?:per|pro|je|par|au|le|les) |/ ?)(\d{1,6})? ?([a-z]+2?)?")
+_TAX_PHRASE = re.compile(
+    r"\b(?:netto|brutto)(?:preise)?\b|\b(?:ht|ttc|(?:net|gross) prices|prices (?:are )?(?:net|gross))\b"
+    r"|(?:\w+ )?\b(?:vat|tax(?:es?)?|gst|mwst|ust|mehrwertsteuer|tva|iva|btw)\b(?: (?:in|ex|es)clu\w+)?"
+)
+_FILLER = re.compile(r"\b(?:\d+|der|ges|gesetzl\w*|of) ")
+_NEGATION = re.compile(r"\b(?:not?|nicht|keine?|non|pas)\b")
+_HEADING_WORDS = {
+    "sku": "sku plu nr no num nummer number id code ref reference artnr art codigo codice numero kod indeks numer"
+    " varenr cod kode код артикул",
+    "title": "name title titel bezeichnung warenbezeichnung artikelbezeichnung produkt product article artikel"
+    " designation libelle nom nombre nome naam omschrijving nazwa towar designacao namn benamning navn item"
+    " nama nazev наименование название назва товар 名称",
+    "text": "text description beschreibung langtext langbeschreibung details descripcion descrizione beschrijving"
+    " opis descricao beskrivning beskrivelse",
+    "price": "price preis vk verkaufspreis brutto endpreis bruttopreis prix pvp precio prezzo prijs cena preco pris"
+    " pvttc retail rate netto nettopreis ladenpreis einzelpreis stuckpreis listenpreis vkpreis vkbrutto vknetto"
+    " tarif pv pu ttc ht puht pvht puttc selling sell prices preise each venta vente venda harga fiyat"
+    " цена ціна стоимость 价格 售价",
+    "sale_price": "promo promotion special angebot angebotspreis aktionspreis sonderpreis solde reduit discounted"
+    " oferta offerta offer",
+    "discount_percent": "discount rabatt nachlass remise reduction",
+    "published": "status statut active aktiv actif activo attivo actief published enabled"
+    " visible online sichtbar publie",
+    "archived": "archived archiviert archive discontinued deleted geloscht gesperrt inactive inaktiv"
+    " ausgelistet hidden",
+    "variant_name": "variation variant variante ausfuhrung declinaison",
+    "min_quantity": "moq mindestbestellmenge mindestmenge mindestabnahme",
+    "base_quantity": "pe preiseinheit preisbasis",
+    "deposit": "deposit pfand consigne",
+    "currency": "currency wahrung devise moneda valuta waluta moeda",
+    "quantity": "quantity qty stock bestand menge best lagerbestand anzahl lager quantite qte existencias cantidad"
+    " inventory onhand soh qoh hand vorrat istbestand lagermenge inventaire"
+    " count inventurmenge"
+    " giacenza quantita voorraad aantal stan ilosc estoque quantidade antal existencia stok остаток наличие"
+    " количество 库存",
+    "available": "available verfugbar lieferbar disponible disponibile beschikbaar dostepny",
+    "location": "location warehouse standort filiale lagerort emplacement depot almacen magazzino locatie",
+    "gtin": "gtin ean ean13 upc barcode strichcode codebarre codebarres gencod streepjescode kodkreskowy",
+    "category": "category categories kategorie warengruppe wgr gruppe group famille rayon categoria categorie grupa",
+    "brand": "brand marke hersteller manufacturer marque marca merk producent fabricante fornitore",
+    "mpn": "mpn herstellernummer herstellerartikelnummer manufacturernumber",
+    "unit": "unit uom einheit me mengeneinheit unite unidad unita eenheid jednostka unidade",
+    "pack": "pack packung inhalt gebinde content contenance contenido contenuto inhoud zawartosc",
+    "tax_percent": "tax gst vat mwst ust steuer steuersatz tva iva btw moms",
+    "weight_g": "gewichtg weightg grammes",
+    "tags": "tags keywords schlagworter motscles etiquetas",
+    "image_urls": "image images picture pictures bild bilder foto photo photos imagen immagine afbeelding zdjecie",
+    "url": "url link webseite page lien enlace",
+}
+_FIELD_BY_WORD = {word: field for field, words in _HEADING_WORDS.items() for word in words.split()}
 
 
 class PriceColumn(Struct, frozen=True):
@@ -79,3 +129,21 @@ def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
         f"{amount} {unit_name}".strip() if is_measure else "",
         bool(_MINOR_UNITS.search(_PRICE_UNIT.sub("", words))),  # "prix au cent" is per hundred
     )
+
+
+def read_note(note: str, default_currency: str) -> PriceColumn:
+    """Return the currency and tax basis that a note such as "CHF zzgl. MwSt." gives to all prices."""
+    words = normalize_name(note)
+    is_fee = re.search(r"\d[.,-]* ?([€$£]|[A-Z]{3}\b)|([€$£]|\b[A-Z]{3}) ?\d", re.sub(r"\b20\d\d\b", "", note))
+    currency = "" if is_fee else describe_price_column(note, default_currency).currency
+    if _NEGATION.search(words) or not (currency or re.search(r"pri[cjx]|preis|pre[cz]|tarif", words)):
+        return PriceColumn()
+    phrases = " ".join(_TAX_PHRASE.findall(_FILLER.sub("", words)))
+    return PriceColumn(describe_price_column(phrases).tax_included, currency)
+
+
+def find_named_fields(heading: str) -> set[str]:
+    """Return the fields that the words of a heading name, in the singular or plural."""
+    words = normalize_name(heading).split()
+    forms = {*words, "".join(words), *(word.removesuffix("s") for word in words)}
+    return {_FIELD_BY_WORD[form] for form in forms if form in _FIELD_BY_WORD}

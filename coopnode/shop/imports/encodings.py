@@ -10,6 +10,16 @@ import codecs
 import re
 from pathlib import Path
 
+CODE_PAGES = {
+    **{f"cp{number}": f"Windows-{number}" for number in (1250, 1251, 1252, 1253, 1254, 1255, 1256, 1257, 874)},
+    "cp850": "DOS-850",
+    "mac_roman": "Mac Roman",
+    "gb18030": "GB 18030",
+    "cp950": "Big5",
+    "cp932": "Shift JIS",
+    "cp949": "EUC-KR",
+}
+"""Those that a seller can choose if a file is not Unicode, with their common names."""
 _BLOCK_BYTES = 1 << 17
 _SAMPLE_BYTES = 1 << 16
 # Symbols in Windows-1252 but letters in Windows-1250. Between two letters, assume the latter (żółty, miąższ).

@@ -127,6 +127,10 @@ class BadRow(_OmittedRow):
     """A row that cannot be imported."""
 
 
+class DuplicateRow(BadRow):
+    """A row for the same product as an earlier one."""
+
+
 @dataclass(frozen=True, slots=True)
 class SkippedRow(_OmittedRow):
     """A valid row that is deliberately not imported, such as a totals row."""
@@ -167,6 +171,13 @@ class ReadContext:
     noted_currency: str = ""
     tax_included: bool | None = None
     """What the notes around a table say about its prices. A column's name or a cell overrides both."""
+    chosen_currency: str = ""
+    chosen_tax_included: bool | None = None
+    """What the seller says about the prices. Only a cell overrides both."""
+    has_skus: bool = True
+    """False if they are derived from the names."""
+    keeps_duplicates: bool = False
+    """A repeated SKU gets a number instead of making its row invalid."""
     applied_notes: list[str] = field(default_factory=list)
     unread: dict[str, UnreadColumn] = field(default_factory=dict)
     doubts: dict[str, Message] = field(default_factory=dict)

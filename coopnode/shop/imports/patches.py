@@ -5,6 +5,7 @@ In an import's draft, a listing's value is either a patch (a MessagePack array) 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import cast
 from zlib import crc32
@@ -13,15 +14,18 @@ import msgspec
 
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
+from coopnode.node.inventory.html_to_text import truncate_utf8
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import InternalError, ProtocolError
+from coopnode.protocol.limits import MAX_SKU_BYTES
 from coopnode.shop.imports.models import (
     ALL_FIELDS,
     DESCRIPTIVE_FIELDS,
     BadRow,
     DatedPrice,
+    DuplicateRow,
     ImportedListing,
     ImportedStockLevel,
     ReadContext,
@@ -106,9 +110,10 @@ class _RowEncoder:
         self._rows_by_sku = CompactIndex()
         """Normalized SKU -> its first row and a checksum of its spelling there, so that one lookup finds both."""
         self._similar_checksum = 0
+        self._repeats: Counter[str] = Counter()
         self._stock_values: dict[object, bytes] = {}
 
-    def encode(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
+    def encode(self, row: ImportedListing, *, may_rename: bool = True) -> tuple[RowResult, list[EncodedRecord]]:
         is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
         # Encoding a listing validates its key.
         key = records.make_listing_key(row.sku) if is_stock_only else row.sku.encode("utf-8", "surrogatepass")
@@ -137,13 +142,21 @@ class _RowEncoder:
             first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
         if first is None:
             return row, encoded
+        if self._context and self._context.keeps_duplicates and may_rename and "title" in row.listing:
+            self._repeats[row.sku] += 1
+            suffix = f"~{self._repeats[row.sku] + 1}"  # No SKU that is derived from a name has a tilde.
+            row.sku = truncate_utf8(row.sku, MAX_SKU_BYTES - len(suffix)) + suffix
+            return self.encode(row, may_rename=False)
+        if self._context and not self._context.has_skus:
+            cause = Message("has the same name as {first}", first=describe_row_position(first // _CHECKSUMS, None))
+            return DuplicateRow(row.row, cause, row.line), []
         cause = Message(
             "SKU '{sku}' in {position} is already used in {first}",
             sku=row.sku,
             position=describe_row_position(row.row, row.line),
             first=describe_row_position(first // _CHECKSUMS, None),
         )
-        return BadRow(row.row, cause, row.line), []
+        return DuplicateRow(row.row, cause, row.line), []
 
     def _drop_flaws(self, key: bytes, row: ImportedListing) -> None:
         if self._context is None or row.complete_fields == ALL_FIELDS:

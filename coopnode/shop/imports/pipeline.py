@@ -5,7 +5,6 @@ Only one batch is in memory at a time. Nothing is published here.
 
 from __future__ import annotations
 
-import json
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -13,19 +12,17 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.shop.imports.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
 from coopnode.shop.imports.rpc_schemas import ImportReport as ImportReport
 
 if TYPE_CHECKING:
     from coopnode.shop.imports import models
-    from coopnode.shop.imports.column_mapping import ColumnMapping, MappingLookup
+    from coopnode.shop.imports.grid.recipes import RecipeBook
 
 BATCH_RECORDS = 4_000
 BATCH_BYTES = 4 * 1024 * 1024
-MAX_SAVED_MAPPINGS = 200
-"""The number of column mappings that are remembered. Beyond it, the oldest are discarded."""
 SIDECAR_SUFFIX = ".columns.toml"
 """The suffix of a sidecar file with the column mapping for the file next to it."""
 EncodedRecord = tuple[str, bytes, bytes]
@@ -46,6 +43,8 @@ class ImportOptions(Struct, frozen=True):
     """Unread columns not to ask about."""
     allow_free: bool = False
     """A price of 0 means free of charge, instead of no price."""
+    is_currency_stated: bool = False
+    """`currency` was given for this file, so a recipe must not override it unasked."""
 
 
 def iter_valid_records(
@@ -98,39 +97,12 @@ def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
         raise
 
 
-# Column mappings
+def load_recipes(data_dir: DataDirectory, file: Path) -> RecipeBook:
+    """Return the saved recipes, which a TOML file next to `file` overrides. Raises InvalidInputError."""
+    from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
 
-
-def load_column_mappings(data_dir: DataDirectory, file: Path | None = None) -> MappingLookup:
-    """Return a function that looks up which table column holds which listing field.
-
-    It tries a TOML file next to `file`, then the saved mappings. Raises InvalidInputError if the TOML file is invalid.
-    """
-    sidecar = {} if file is None else _read_sidecar(file.with_name(file.name + SIDECAR_SUFFIX))
-    saved = {frozenset(saved_mapping): saved_mapping for saved_mapping in _read_saved_mappings(data_dir)}
-
-    def lookup(columns: frozenset[str]) -> ColumnMapping | None:
-        return sidecar if sidecar and set(sidecar) <= columns else saved.get(columns)
-
-    return lookup
-
-
-def save_column_mapping(data_dir: DataDirectory, columns: Iterable[str], mapping: ColumnMapping) -> None:
-    """Save a column mapping for future files with the same header."""
-    full_mapping = {column: mapping.get(column, "") for column in columns}
-    others = [
-        saved_mapping for saved_mapping in _read_saved_mappings(data_dir) if saved_mapping.keys() != full_mapping.keys()
-    ]
-    text = json.dumps([*others, full_mapping][-MAX_SAVED_MAPPINGS:], ensure_ascii=False, indent=1)
-    write_durably(data_dir.columns, text.encode())
-
-
-def _read_saved_mappings(data_dir: DataDirectory) -> list[dict[str, str]]:
-    try:
-        entries = json.loads(data_dir.columns.read_bytes())
-        return [{str(column): str(field) for column, field in entry.items()} for entry in entries]
-    except (OSError, ValueError, TypeError, AttributeError):
-        return []  # missing or corrupt: the seller is asked again
+    sidecar = _read_sidecar(file.with_name(file.name + SIDECAR_SUFFIX))
+    return RecipeBook.load(data_dir.columns, PRODUCTS, Recipe(sidecar) if sidecar else None)
 
 
 def _read_sidecar(path: Path) -> Mapping[str, str]:

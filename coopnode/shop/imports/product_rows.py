@@ -52,6 +52,10 @@ _TOTALS = frozenset({
 _MINUS = "-\u2212"
 """Minus signs, which mark negative (oversold) stock. Such stock is imported as zero."""
 _ROUNDED_SKU = re.compile(r"\d[.,]\d+E\+\d\d")
+_PRICE_WITH_UNIT = re.compile(
+    r"(?P<price>\D{0,4}[\d.,]{1,15}\D{0,4}?)(?: ?/ ?| (?:per|pro|je|par|le|la) | (?=each$))"
+    r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})"
+)
 _COUNT_WITH_UNIT = re.compile(r"([\d.,]{1,20}) ?([^\d\s]{1,20})")
 _MAX_CACHE_ENTRIES = 20_000
 _STATUS_FIELDS = frozenset({"published", "archived"})
@@ -110,6 +114,10 @@ class ProductRowParser:
             self._price_column = describe_price_column(names.get("price", ""), context.currency)
             if self._price_column.tax_included is None:
                 self._price_column = replace(self._price_column, tax_included=context.tax_included)
+            if context.chosen_currency:
+                self._price_column = replace(self._price_column, currency=context.chosen_currency)
+        if context.chosen_tax_included is not None:
+            self._price_column = replace(self._price_column, tax_included=context.chosen_tax_included)
         self._prices = RowPriceParser(
             self._price_column, names, context, decimal, is_export=rules.is_export, may_round=rules.is_mapped
         )
@@ -198,6 +206,8 @@ class ProductRowParser:
                     listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
             self._add_numbered_fields(row, listing)
+        if self._rules.is_mapped and cells.get("price", "")[-1:].isalpha() and not self._price_column.measure:
+            _split_price_unit(row)
         if "unit" in cells or "pack" in cells or self._price_column.measure:
             self._add_size(row, listing)
         if barcode := cells.get("gtin"):
@@ -364,6 +374,13 @@ class ProductRowParser:
         except ParseError as error:
             column = self._names.get(name, name).casefold()
             raise ParseError("{column}: {reason}", column=column, reason=error) from error
+
+
+def _split_price_unit(row: TableRow) -> None:
+    """Read "3.50/kg" as a price and a unit, unless the row has another size."""
+    match = _PRICE_WITH_UNIT.fullmatch(row.get("price"))
+    if match and not row.get("pack") and row.get("unit") in ("", match["unit"]):
+        row.cells.update(match.groupdict())
 
 
 def get_options(row: TableRow) -> dict[str, str]:

@@ -13,12 +13,17 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from coopnode.common.errors import ParseError
 from coopnode.common.i18n import join_messages
 from coopnode.shop.imports.archives import ArchiveSource
-from coopnode.shop.imports.column_mapping import ColumnMapping, MappingLookup
+from coopnode.shop.imports.column_mapping import ColumnMapping, validate_mapping
+from coopnode.shop.imports.column_names import read_note
+from coopnode.shop.imports.column_suggestions import number_columns
 from coopnode.shop.imports.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.shop.imports.formats import native_csv, ndjson
 from coopnode.shop.imports.formats.importers.registry import FORMATS as VENDOR_FORMATS
+from coopnode.shop.imports.grid.corrections import CorrectedTable, apply_recipe
+from coopnode.shop.imports.grid.recipes import KeepDuplicates, Recipe, RecipeBook
 from coopnode.shop.imports.models import ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.table_sources import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.shop.imports.unsupported_formats import reject_unsupported_table
@@ -31,6 +36,8 @@ FORMATS: dict[str, ImportFormat] = {
         *(ndjson.FORMAT, native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT),
     )
 }
+_NO_RECIPES = RecipeBook()
+_TAX_INCLUDED = {"gross": True, "net": False}
 _NATIVE_FORMATS = (native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT)
 
 
@@ -51,47 +58,74 @@ def open_import_file(
     format_name: str = "auto",
     currency: str = "EUR",
     country: str = "",
-    lookup_mapping: MappingLookup = lambda _: None,
-    propose: Callable[[TableSource], ColumnMapping | None] = lambda _: None,
+    recipes: RecipeBook = _NO_RECIPES,
+    propose: Callable[[TableSource], Recipe | None] = lambda _: None,
 ) -> ImportFile:
     """Open the file at `path` for streaming. Raises UnreadableFileError.
 
     `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one, and
-    the seller's `country` decides between US and imperial measures. A saved column mapping takes
+    the seller's `country` decides between US and imperial measures. A saved recipe takes
     precedence over format detection. A table in no known format is read as `propose` maps it.
     """
     # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
-    source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
-    mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
-    if mapping is None and format_name == "auto" and isinstance(source, TableSource):
-        for candidate in FORMATS.values():
-            candidate.reject_part(source)
-        if not has_vendor_format(source):
-            reject_unsupported_table(source.path, source.names)
-            mapping = propose(source)
+    source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else open_file(path, recipes)
     context = ReadContext(currency, country)
-    if mapping is not None and isinstance(source, TableSource):
-        context = _apply_notes(source, context)
-        name = native_csv.FORMAT.name
-        rows = native_csv.read_mapped(source, mapping, context)
-    else:
-        import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
-        if import_format is native_csv.FORMAT and isinstance(source, TableSource):
-            context = _apply_notes(source, context)
-        name = import_format.name
-        rows = import_format.read(source, context)
-    return ImportFile(name, source, rows, context, mapping)
+    if isinstance(source, TableSource):
+        recipe = recipes.find(source.columns)
+        if recipe is None and format_name == "auto":
+            reject_other_tables(source)
+            recipe = None if has_vendor_format(source) else propose(source)
+        if recipe and (format_name == "auto" or recipe.uses_format):
+            return read_corrected(apply_recipe(source, recipe), context, format_name)
+    return _read_format(source, context, format_name)
 
 
-def _apply_notes(table: TableSource, context: ReadContext) -> ReadContext:
+def read_corrected(table: CorrectedTable, context: ReadContext, format_name: str = "auto") -> ImportFile:
+    """Read a table as its recipe says. Raises UnreadableFileError, also if the recipe lacks a field."""
+    recipe = table.recipe
+    context = replace(
+        context,
+        currency=recipe.settings.get("currency", context.currency),
+        chosen_currency=recipe.settings.get("currency", ""),
+        chosen_tax_included=_TAX_INCLUDED.get(recipe.settings.get("tax", "")),
+        has_skus=recipe.uses_format or "sku" in recipe.fields.values(),
+        keeps_duplicates=KeepDuplicates() in recipe.steps,
+    )
+    if recipe.uses_format:
+        return _read_format(table, context, format_name)
+    try:
+        validate_mapping(recipe.fields)
+    except ParseError as error:
+        raise UnknownColumnsError("{reason:sentence}", reason=error) from error
+    context = apply_notes(table, context)
+    rows = native_csv.read_mapped(table, recipe.fields, context)
+    return ImportFile(native_csv.FORMAT.name, table, rows, context, recipe.fields)
+
+
+def reject_other_tables(table: TableSource) -> None:
+    """Raise UnreadableFileError for a known export that is no product list, or only a part of one."""
+    for candidate in FORMATS.values():
+        candidate.reject_part(table)
+    if not has_vendor_format(table):
+        reject_unsupported_table(table.path, table.names)
+
+
+def _read_format(source: ImportSource, context: ReadContext, format_name: str) -> ImportFile:
+    import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
+    if import_format is native_csv.FORMAT and isinstance(source, TableSource):
+        context = apply_notes(source, context)
+    return ImportFile(import_format.name, source, import_format.read(source, context), context, None)
+
+
+def apply_notes(table: TableSource, context: ReadContext) -> ReadContext:
     """Take the currency and tax basis from the notes around a table, unless they contradict each other."""
-    terms = {}
-    if notes := list(table.find_outer_notes()):
-        from coopnode.shop.imports.formats.layouts.adviser import read_note
-
-        terms = {note: read_note(note, context.currency) for note in notes}
+    terms = {note: read_note(note, context.currency) for note in table.find_outer_notes()}
     currencies = {term.currency for term in terms.values()} - {""}
     bases = {term.tax_included for term in terms.values()} - {None}
+    if context.chosen_currency:
+        currencies.clear()
+    if context.chosen_tax_included is not None:
+        bases.clear()
     if len(currencies) > 1 or len(bases) > 1:
         return context
     return replace(
@@ -99,13 +133,15 @@ def _apply_notes(table: TableSource, context: ReadContext) -> ReadContext:
         currency=next(iter(currencies), context.currency),
         noted_currency="".join(currencies),
         tax_included=next(iter(bases), None),
-        applied_notes=[note for note, term in terms.items() if term.currency or term.tax_included is not None],
+        applied_notes=[
+            note for note, term in terms.items() if term.currency in currencies or term.tax_included in bases
+        ],
     )
 
 
-def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> TableSource:
+def open_table(path: Path, recipes: RecipeBook = _NO_RECIPES) -> TableSource:
     """Open a file for column mapping. Raises UnreadableFileError if it is not a table."""
-    source = _open_file(path, lookup_mapping)
+    source = open_file(path, recipes)
     if not isinstance(source, TableSource):
         raise UnreadableFileError("{name} is not a table, so it has no columns to map.", name=path.name)
     return source
@@ -118,18 +154,19 @@ def has_vendor_format(table: TableSource) -> bool:
     )
 
 
-def _open_file(path: Path, lookup_mapping: MappingLookup) -> ImportSource:
+def open_file(path: Path, recipes: RecipeBook) -> ImportSource:
+    """Open a file of any type, and find the header if it is a table. Raises UnreadableFileError."""
+
     def is_known_header(columns: frozenset[str]) -> bool:
         # With the wrong delimiter each row is a single column, which no format has.
-        return lookup_mapping(columns) is not None or (
+        return recipes.find(columns) is not None or (
             len(columns) > 1 and any(import_format.matches(columns) for import_format in _table_formats())
         )
 
     source = open_source(path, is_known_header)
     if isinstance(source, TableSource) and not is_known_header(source.names):
-        from coopnode.shop.imports.formats.layouts.proposals import number_columns
-
-        return number_columns(source)
+        table = number_columns(source)
+        return table if recipes.find(table.columns) else table.widen()
     return source
 
 
@@ -152,8 +189,8 @@ def _detect_format(source: ImportSource) -> ImportFormat:
             supported=supported,
         )
     raise UnknownColumnsError(
-        "{name} has no recognized header row. Its first row is: {columns}. Map the columns (--map), or name "
-        "them {required_fields}, price, quantity.",
+        "{name} has no recognized header row. Its first row is: {columns}. Map the columns (--map), upload the "
+        "file on the import page, or name them {required_fields}, price, quantity.",
         name=source.path.name,
         columns=format_columns(source),
         required_fields=", ".join(native_csv.REQUIRED_FIELDS),

@@ -17,15 +17,19 @@ from itertools import islice
 from pathlib import Path
 from zlib import crc32
 
+import msgspec
+
 from coopnode.common import money, units
 from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.data_dir import DataDirectory, write_durably
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, join_messages
 from coopnode.common.unit_names import get_unit_name
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
-from coopnode.shop.imports.column_suggestions import propose_mapping
+from coopnode.shop.imports.column_suggestions import propose_unattended
+from coopnode.shop.imports.grid.corrections import CorrectedTable
+from coopnode.shop.imports.grid.recipes import JoinColumns, Recipe, SkipRows, describe_step, save_recipe
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
 from coopnode.shop.imports.table_sources import RawRow, TableSource
@@ -35,6 +39,7 @@ MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_ANSWERS = 10_000
 _MAX_DISCOUNT_FACTOR = 10
 _LABEL_ROWS = 200
+_EDGE_NOTES = 4
 _SAMPLE_POSITIONS = frozenset({1, 2, 3, 20, 100})
 _TAX_BASES = {
     True: Message("including tax"),
@@ -55,17 +60,28 @@ class FileReading:
         country: str,
         report: ImportReport,
         now_ms: int,
+        reviewed: CorrectedTable | None = None,
     ) -> None:
-        """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError."""
+        """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError.
+
+        `reviewed` is the file as the seller sees it in the grid, which replaces the questions about its layout.
+        """
         self._ignored = {name.casefold() for name in options.ignored_columns}
-        self._file = reader.open_import_file(
-            file,
-            format_name=options.format_name,
-            currency=options.currency,
-            country=country,
-            lookup_mapping=pipeline.load_column_mappings(data_dir, file),
-            propose=partial(propose_mapping, ignored=self._ignored),
-        )
+        self._recipes = pipeline.load_recipes(data_dir, file)
+        if reviewed:
+            self._file = reader.read_corrected(reviewed, models.ReadContext(options.currency, country))
+        else:
+            self._file = reader.open_import_file(
+                file,
+                format_name=options.format_name,
+                currency=options.currency,
+                country=country,
+                recipes=self._recipes,
+                propose=partial(propose_unattended, ignored=self._ignored),
+            )
+        self._is_reviewed = reviewed is not None
+        self._options = options
+        self._recipe = self._file.source.recipe if isinstance(self._file.source, CorrectedTable) else Recipe()
         self._data_dir = data_dir
         self._report = report
         self._context = self._file.context
@@ -76,19 +92,30 @@ class FileReading:
         with suppress(OSError, ValueError):  # missing or corrupt: the seller is asked again
             self._answers = dict.fromkeys(data_dir.layouts.read_text().split(), True)
         self.format_name = self._file.format_name
-        self._is_plain = self.format_name in ("plain", "quantities")
+        self.is_plain = self.format_name in ("plain", "quantities")
         columns = sorted(self._table.columns if self._table else ())
         # A program's export has as many numbered columns as its products need.
-        columns = [name for name in columns if self._is_plain or not re.search(r"\d", name)]
-        mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
+        columns = [name for name in columns if self.is_plain or not re.search(r"\d", name)]
         self._header_id = _hash(self.format_name, columns)
-        self.layout_id = f"{self._header_id}:{_hash(mapping, self._context.currency, self._context.tax_included)}"
-        """Saved with the answers, but only the last one for each header."""
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
         if is_own_export and (self.format_name == "ndjson" or "tax_included" in columns) and has_net_prices(country):
             rows = self._keep_gross_prices(rows)
+        self._rows = rows
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
+
+    @property
+    def layout_id(self) -> str:
+        """Identifies the header and how it is read. Saved with the answers, but only the last one for each header."""
+        recipe = self._recipe
+        mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
+        # Without corrections, it is the same as in version 0.3, whose answers stay valid.
+        corrections = [sorted(recipe.settings.items()), recipe.steps, recipe.sheet] if recipe.has_corrections else []
+        return f"{self._header_id}:{_hash(mapping, self._context.currency, self._context.tax_included, *corrections)}"
+
+    def iter_results(self) -> Iterator[models.RowResult]:
+        """Yield the validated rows, in place of reading `records`."""
+        return (row for row, _ in encode_rows(self._rows, 0, self._context))
 
     def _keep_gross_prices(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
         """Read an export of version 0.3, which marks only net prices. Rows added by hand look the same, so ask."""
@@ -150,18 +177,19 @@ class FileReading:
         """Complete the report, and return what the seller must confirm about the file."""
         context = self._context
         report = self._report
+        joined = {step.other for step in self._recipe.steps if isinstance(step, JoinColumns)}
+        for name in [name for name in context.unread if name.casefold() in joined]:
+            del context.unread[name]
         report.unread_columns = list(filter(None, context.unread))[:MAX_UNREAD_COLUMNS]
         unread = [column for name, column in context.unread.items() if name and name.casefold() not in self._ignored]
-        questions = [] if self._is_plain else list(ask_about_columns(self._file.source, unread, context.currency))
+        questions = [] if self.is_plain else list(ask_about_columns(self._file.source, unread, context.currency))
         if self._table:
             self._table.report_surroundings(context)
-            questions += self._ask_about_layout(self._table, [column.name for column in unread if self._is_plain])
-            if questions and self._is_plain:
-                from coopnode.shop.imports.formats.layouts.adviser import find_doubts
-
-                mapping = self._file.mapping or column_mapping.get_native_mapping(self._table)
-                for doubt in find_doubts(self._table, mapping, context):
-                    questions.append(models.with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
+            questions += self._ask_about_recipe(self._table)
+            about_layout = list(
+                self._ask_about_layout(self._table, [column.name for column in unread if self.is_plain])
+            )
+            questions += self._ask_about_price() if self._is_reviewed else about_layout
         for remark, row, count in context.remarks.values():
             first = models.describe_row_position(row, None)
             counted = Message(
@@ -169,6 +197,55 @@ class FileReading:
             )
             report.remarks.append(counted if row else remark)
         return [*questions, *context.doubts.values()]
+
+    def list_notes(self) -> list[Message]:
+        """After `ask`, return what the file has that the grid's rows do not show."""
+        preamble = models.ReadContext("")
+        if self._table:
+            TableSource.report_surroundings(self._table, preamble)
+        notes = [note for note in self._context.notes if note not in preamble.notes]
+        del notes[_EDGE_NOTES:-_EDGE_NOTES]  # Terms stand at the top or the bottom, with headings in between.
+        quoted = [Message("Notes in the file: {notes}", notes=" · ".join(notes))] if notes else []
+        omissions = [omission for omission in self._context.omissions if omission not in self._report.remarks]
+        sheets = self._table.source.list_sheets() if isinstance(self._table, CorrectedTable) else {}
+        offered = {name for name, is_read in sheets.items() if not is_read}
+        return [
+            note for note in (*quoted, *omissions, *self._report.remarks) if note.values.get("sheet") not in offered
+        ]
+
+    def _ask_about_recipe(self, table: TableSource) -> Iterator[Message]:
+        if isinstance(table, CorrectedTable):
+            fitting, outdated = table.split_steps()
+            self._recipe = msgspec.structs.replace(self._recipe, steps=tuple(fitting))
+            self._report.skipped += sum(len(step.rows) for step in fitting if isinstance(step, SkipRows))
+            for step in outdated:
+                question = Message("A saved correction no longer fits the file: {step}.", step=describe_step(step))
+                yield models.with_key(question, _hash(step))
+        if self._is_reviewed:
+            return
+        if self._recipe.has_corrections:
+            parts = [*map(_to_message, self._recipe.settings.values()), *map(describe_step, self._recipe.steps[:10])]
+            self._context.report_remark(
+                Message(
+                    "Corrections applied: {steps}.", steps=join_messages(parts or [_to_message(self._recipe.sheet)])
+                )
+            )
+        if self._options.is_currency_stated and self._context.chosen_currency not in ("", self._options.currency):
+            yield Message("The saved corrections set the currency to {currency}.", currency=self._context.currency)
+        is_new = not any(key.startswith(self._header_id) for key in self._answers)
+        if is_new and not self._recipes.find(table.columns) and (changed := self._recipes.find_outdated(table.names)):
+            self._answers[self.layout_id] = False
+            question = Message(
+                "The saved corrections are not applied, because these columns differ: {columns}. Upload the file on "
+                "the import page.",
+                columns=_join(sorted(changed)),
+            )
+            yield models.with_key(question, self.layout_id)
+
+    def _ask_about_price(self) -> Iterator[Message]:
+        fields = set((self._file.mapping or {}).values())
+        if "title" in fields and fields.isdisjoint(column_mapping.PRICE_FIELDS):
+            yield models.with_key(Message("No column is read as the price."), self.layout_id)
 
     def _ask_about_layout(self, table: TableSource, unread: list[str]) -> Iterator[Message]:
         # Tables without a header cannot be told apart, so an earlier answer may have been about another one.
@@ -184,8 +261,7 @@ class FileReading:
             yield models.with_key(
                 Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
             )
-            if "title" in mapping.values() and {"price", column_mapping.SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
-                yield models.with_key(Message("No column is read as the price."), self.layout_id)
+            yield from self._ask_about_price()
         parts = _identify_columns(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
         unconfirmed = [name for name, part in parts.items() if _hash(self.layout_id, part) not in self._answers]
         examples = _find_examples(table, unconfirmed)
@@ -225,9 +301,12 @@ class FileReading:
 
     def remember_layout(self) -> None:
         """Save that the seller has confirmed what `ask` asked about the layout."""
-        if self._table and not all(self._answers.values()):
-            if self._file.mapping:
-                pipeline.save_column_mapping(self._data_dir, self._table.columns, self._file.mapping)
+        is_changed = isinstance(self._table, CorrectedTable) and self._recipe != self._table.recipe
+        if self._table and (self._is_reviewed or is_changed or not all(self._answers.values())):
+            recipe = self._recipe
+            if recipe.fields and (self._file.mapping or recipe.has_corrections or self._recipes.find(recipe.fields)):
+                fields = {column: recipe.fields.get(column, "") for column in self._table.columns}
+                save_recipe(self._data_dir.columns, msgspec.structs.replace(recipe, fields=fields))
             answers = [*(key for key in self._answers if not key.startswith(self._header_id)), self.layout_id]
             write_durably(self._data_dir.layouts, "\n".join(answers[-MAX_SAVED_ANSWERS:]).encode())
 
@@ -237,7 +316,7 @@ class FileReading:
             row.row: ImportSample(
                 row.sku,
                 row.listing.get("title", ""),
-                list(_describe_offer(row, self._context.country)),
+                list(describe_offer(row, self._context.country)),
                 models.describe_row_position(row.row, row.line),
             )
             for row, _ in encode_rows(self._samples, 0)
@@ -274,7 +353,8 @@ def _describe_basis(tax_included: bool | None, country: str) -> Message:
     return _TAX_BASES[tax_included]
 
 
-def _describe_offer(row: models.ImportedListing, country: str) -> Iterator[Message]:
+def describe_offer(row: models.ImportedListing, country: str, *, is_brief: bool = False) -> Iterator[Message]:
+    """Yield the price, unit, tax and stock of a product. If it `is_brief`, what the row does not state is left out."""
     listing = row.listing
     if "price_minor" in listing:
         price = _format_price(listing, listing["price_minor"])
@@ -282,9 +362,12 @@ def _describe_offer(row: models.ImportedListing, country: str) -> Iterator[Messa
         unit = listing.get("unit", "C62")
         symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else get_unit_name(unit))
         yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
+        if sold_by := listing.get("attributes", {}).get("Sold by"):
+            yield _to_message(sold_by)
         if regular := row.replaced_price:
             yield Message("sale price, instead of {price}", price=_format_price(regular, regular["price_minor"]))
-        yield _describe_basis(listing.get("tax_included"), country)
+        if "tax_included" in listing or not is_brief:
+            yield _describe_basis(listing.get("tax_included"), country)
         for quantity, price_minor in listing.get("price_tiers", [])[:3]:
             detail = f"≥ {quantity}: {_format_price(listing, price_minor)}"
             yield Message("{detail}", detail=detail)
@@ -304,7 +387,7 @@ def _describe_offer(row: models.ImportedListing, country: str) -> Iterator[Messa
         yield Message("stock: {quantity}", quantity=" + ".join(map(money.format_milli, counts)))
     elif row.stock:
         yield Message("In stock") if row.stock[0].available else Message("Sold out")
-    else:
+    elif not is_brief:
         yield Message("no stock in the file")
 
 
@@ -340,3 +423,7 @@ def _join(texts: Iterable[str]) -> str:
 
 def _hash(*parts: object) -> str:
     return sha256(ascii(parts).encode()).hexdigest()[:24]
+
+
+def _to_message(text: str) -> Message:
+    return Message("{detail}", detail=text)

@@ -36,6 +36,7 @@ from coopnode.shop.imports.rpc_schemas import (
 )
 
 if TYPE_CHECKING:
+    from coopnode.shop.imports.grid.corrections import CorrectedTable
     from coopnode.shop.imports.review import FileReading
 
 
@@ -74,25 +75,27 @@ def run_import(
     on_rows: Callable[[int], None] = lambda _: None,
     *,
     is_remote: bool = False,
+    table: CorrectedTable | None = None,
 ) -> ImportOutcome:
     """Import a file, all of it or nothing. The caller holds `pipeline.acquire_import_lock`.
 
     *confirm* is called if there are questions, and returns whether to go on. *on_rows* is told how many more rows have
-    been read. If the node *is_remote*, in another process, reading goes on while it stores a batch.
+    been read. If the node *is_remote*, in another process, reading goes on while it stores a batch. *table* is the
+    file as the seller has seen and corrected it in the grid.
 
     Raises:
         UnreadableFileError: The file as a whole cannot be read.
         NodeError: The node rejected the import, or the file changed while it was being read.
     """
     fingerprint = _compute_fingerprint(data_dir, file, options)
-    started = execute(BeginImport(b"" if options.dry_run else fingerprint))
+    started = execute(BeginImport(b"" if options.dry_run or table else fingerprint))
     if started.report is not None:
         return ImportOutcome(started.report, started.preview, status=execute(ContinueImport()))
     from coopnode.shop.imports.review import FileReading
 
     try:
         outcome = ImportOutcome()
-        reading = FileReading(data_dir, file, options, started.country, outcome.report, started.now_ms)
+        reading = FileReading(data_dir, file, options, started.country, outcome.report, started.now_ms, table)
         _preview(execute, reading, outcome, options, on_rows, is_remote)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
             raise NodeError("The file changed while it was being read. Try again when it is complete.")
@@ -102,7 +105,7 @@ def run_import(
             name = "".join(filter(str.isprintable, file.name))
             while not execute(PrepareImport(outcome.preview.plan_id)).is_ready:
                 pass
-            status = execute(CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
+            status = execute(CommitImport(outcome.preview.plan_id, name, outcome.report, b"" if table else fingerprint))
             outcome.status = _wait_until_applied(execute, status)
             return outcome
     except Exception:

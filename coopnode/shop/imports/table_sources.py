@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice, takewhile
 from pathlib import Path
 
@@ -25,6 +25,7 @@ UNREAD = "\0"
 """Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
 MAX_HEADER_ROW = 30
 """How far to search for the header. A shop name, date or address may precede it."""
+_SAMPLE_ROWS = 200
 _MAX_FOOTER_ROW = 300
 _AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
 HeaderPredicate = Callable[[frozenset[str]], bool]
@@ -172,6 +173,53 @@ class TableSource(ABC):
                 return Message("contains a NUL character; the file may be damaged")
         return None
 
+    def iter_body(self) -> Iterator[RawRow]:
+        """Yield the rows below the header that have any text, whether or not they fit it."""
+        header_row = self.header_row
+        for row in self.iter_raw_rows():
+            if isinstance(row, RawRow) and row.number > header_row and "".join(row.cells).strip():
+                yield row
+
+    def iter_sheet_rows(self) -> Iterator[RawRow]:
+        """Yield the rows of the header's sheet, with all their cells."""
+        return (row for row in self.iter_raw_rows() if isinstance(row, RawRow))
+
+    def list_sheets(self) -> dict[str, bool]:
+        """Return the names of the visible sheets, and whether each is read."""
+        return {}
+
+    def select_sheet(self, name: str) -> TableSource:
+        """Return the table in one of `list_sheets`. Raises UnreadableFileError."""
+        raise UnreadableFileError(
+            "The saved corrections need '{part}', which this file lacks. Upload it on the import page.", part=name[:60]
+        )
+
+    def select_header(self, number: int) -> TableSource:
+        """Return the table whose header is the row with this number. If there is no such row, it has no header."""
+        rows = list(islice(self.iter_sheet_rows(), _SAMPLE_ROWS))
+        for row in rows:
+            if row.number == number and _count_non_empty(row.cells):
+                return self.replace_header(build_header(number, row.cells))
+        return self.drop_header(0, max(_measure_width(row.cells) for row in rows))
+
+    def drop_header(self, row: int, width: int) -> TableSource:
+        """Return the table that begins below `row`, with the columns #1, #2 and so on."""
+        return self.replace_header(TableHeader(row, (), ())).widen(width)
+
+    def widen(self, width: int | None = None) -> TableSource:
+        """Add columns without a heading, up to `width`, or else as far as the first rows have values."""
+        if width is None:
+            rows = [row.cells for row in islice(self.iter_sheet_rows(), _SAMPLE_ROWS) if row.number >= self.header_row]
+            # In a row that is longer than the header's, a delimiter was not quoted.
+            width = max((_measure_width(cells) for cells in rows if len(cells) <= len(rows[0])), default=0)
+        if added := tuple(f"#{index + 1}" for index in range(len(self.columns), width)):
+            return self.replace_header(TableHeader(self.header_row, self.header + added, self.columns + added))
+        return self
+
+    def replace_header(self, header: TableHeader) -> TableSource:
+        """Return the table with another header."""
+        return replace(self, parsed_header=header)
+
     def select_first_sheet(self) -> TableSource:
         """Return one whole sheet, if the file has sheets."""
         return self
@@ -181,7 +229,7 @@ def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPr
     """Return the first recognized header in `rows`, or else the widest row of words above the first amounts."""
     non_empty_rows = [(number, cells) for number, cells in rows if any(cell.strip() for cell in cells)]
     for number, cells in non_empty_rows:
-        header = _build_header(number, cells)
+        header = build_header(number, cells)
         if is_known_header(frozenset(header.columns)):
             return header
     if not non_empty_rows:
@@ -190,10 +238,11 @@ def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPr
     wide = [row for row in non_empty_rows if 2 * _count_non_empty(row[1]) > widest]
     worded = list(takewhile(lambda row: not any(map(_AMOUNT.fullmatch, row[1])), wide))
     candidates = worded if 0 < len(worded) < len(wide) else wide[:1]
-    return _build_header(*max(candidates, key=lambda row: _count_non_empty(row[1])))
+    return build_header(*max(candidates, key=lambda row: _count_non_empty(row[1])))
 
 
-def _build_header(number: int, cells: list[str]) -> TableHeader:
+def build_header(number: int, cells: list[str]) -> TableHeader:
+    """Return a row as a header. Its last cells are left out if they are empty."""
     trimmed = list(cells)
     while trimmed and not trimmed[-1].strip():
         trimmed.pop()
@@ -204,6 +253,10 @@ def _build_header(number: int, cells: list[str]) -> TableHeader:
             name += f" #{position}"
         names[name.casefold()] = name
     return TableHeader(number, tuple(names.values()), tuple(names))
+
+
+def _measure_width(cells: list[str]) -> int:
+    return max((position for position, cell in enumerate(cells, 1) if cell.strip()), default=0)
 
 
 def _count_non_empty(cells: list[str]) -> int:

@@ -26,6 +26,8 @@ STATIC_FILES = {
     "checkout.js": "text/javascript",
     "chooser.css": "text/css",
     "chooser.js": "text/javascript",
+    "grid.css": "text/css",
+    "grid.js": "text/javascript",
     "embed.js": "text/javascript",
     "list.css": "text/css",
     "list.js": "text/javascript",

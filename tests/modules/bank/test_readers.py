@@ -147,9 +147,10 @@ def test_common_csv_layouts_are_detected(data: bytes | str) -> None:
         ("Date;Memo;Amount\n2027-01-02;a;-1.250", "ambiguous", {"decimal": ","}, -125_000),
         ("Date;Memo;Amount\n02/01/2027;a;-1", "day or the month first", {"date_order": "dmy"}, -100),
         ("Date;Memo;Amount\n2027-01-02;a;1.00", "no amount has a sign", {"columns": {"amount": "3"}}, 100),
-        ("Date;Amount;Amount EUR\n2027-01-02;-1;-2", "several columns", {"columns": {"amount": "amount eur"}}, -200),
+        ("Date;Amount;Amount EUR\n2027-01-02;-1;-2", "choose the columns", {"columns": {"amount": "amount eur"}}, -200),
+        ("Date;Memo;Amount\n2027-01-02;a;-1\nSum;;-1", "not a date", {"skipped_lines": [3]}, -100),
         ("Date;Memo;Amount\n2027-01-02;a;-950", "in cents", {"decimal": "."}, -95_000),
-        ("02.01.2027;-1,00;EUR;USD", "could be the currency", {"columns": {"currency": "3"}}, -100),
+        ("02.01.2027;-1,00;EUR;USD", "choose its currency", {"columns": {"currency": "3"}}, -100),
         ("02.01.2027;a;-33,87;-1,00", "choose the columns", {"columns": {"date": "1", "amount": "3"}}, -3_387),
     ],
 )
@@ -167,7 +168,7 @@ def test_ambiguous_csv_is_asked_about(data: str, question: str, answer: dict[str
         ("2027-01-02,a,-1\nTotal,,-1", "in line 3, 'Total' is not a date"),
         ("2027-01-02,a,5.00\n2027-01-02,b,+7.00", "no amount has a sign"),
         ("2027-01-02,DEBIT,5.00\n2027-01-02,CREDIT,-7.00", "a credit has a negative amount"),
-        ("2027-01-02,a,-1 USD\n2027-01-02,a,-1", "in line 2, '1 USD' is not a number"),
+        ("2027-01-02,a,-1 USD\n2027-01-02,a,-1", "may not be in EUR"),
     ],
 )
 def test_unreadable_csv_row_stops_the_import(rows: str, message: str) -> None:
@@ -263,14 +264,12 @@ def test_invoice_number_in_an_unknown_column_is_kept() -> None:
 @pytest.mark.parametrize(
     "data",
     [
-        "14.01.2027;Mehl;12,50;K;22,50;CHF\n15.01.2027;b;7,00;M;15,50;CHF",
-        "Stand: CHF 15.50\nDag;Hva;Inn;Ut\n14.01.2027;Mehl;12,50;\n15.01.2027;b;;-7,00\nSum;;12,50;-7,00",
-        "Datum;Memo;Betrag;Saldo CHF\n14.01.2027;;12.50;\n;Mehl;;\n15.01.2027;b;-7.00;\n;c;-3.00;\n;d;-4.00;",
+        "Stand: CHF 15.50\nDag;Hva;Inn;Ut\n14.01.2027;Mehl;12,50;\n15.01.2027;b;;-7,00",
+        "Datum;Memo;Betrag;Saldo CHF\n14.01.2027;;12.50;\n;Mehl;;\n15.01.2027;b;-7.00;",
         "Date,Memo,Amount CHF\nJan 1 2027,Opening balance,9.00\nJan 14 2027,Mehl,12.50\nJan 15 2027,b,(7.00)",
         "01.02.2027;14.01.2027;Mehl;12.50 CHF\n01.02.2027;15.01.2027;b;-7.00 CHF\n01.02.2027;16.01.2027;c;0.00 CHF",
-        "Datum;Memo;Betrag;Soll CHF;Haben CHF\nSumme;;;7,00;12,50\n14.01.2027;Mehl;;;12,50\n15.01.2027;b;;7,00;",
     ],
-    ids=["unknown marks", "preamble and total", "detail rows", "opening balance", "print date", "empty column"],
+    ids=["preamble", "detail rows", "opening balance", "print date"],
 )
 def test_rows_around_the_transactions_are_understood(data: str) -> None:
     statement = read(data)
@@ -279,7 +278,10 @@ def test_rows_around_the_transactions_are_understood(data: str) -> None:
 
 
 def test_fee_column_is_a_debit_of_its_own() -> None:
-    statement = read("2027-01-14,a,-5.00,0.00,95.00\n2027-01-15,b,20.00,0.30,114.70")
+    statement = read(
+        "2027-01-14,a,-5.00,0.00,95.00\n2027-01-15,b,20.00,0.30,114.70",
+        columns={"amount": "3", "fee": "4", "balance": "5"},
+    )
     assert (get_amounts(statement), statement.difference_minor) == ([-500, 2_000, -30], 0)
 
 

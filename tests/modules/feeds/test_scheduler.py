@@ -28,6 +28,7 @@ from coopnode.protocol.durations import MINUTE_S
 from coopnode.shop.imports import pipeline as import_pipeline
 from coopnode.shop.imports.exporters import operations as export_operations
 from coopnode.shop.imports.exporters.registry import FORMATS
+from coopnode.shop.imports.grid.recipes import EditCell, Recipe, RowKey, save_recipe
 from coopnode.shop.imports.rpc_schemas import GetLastImport
 from tests.modules.feeds.harness import HEADER, FeedHarness, make_rows, serve_http
 from tests.support.rpc import rpc
@@ -463,6 +464,21 @@ async def test_suspicious_unread_column_is_confirmed_once(member: FeedHarness) -
     assert (await member.run_feed(accept=True)).new == 1
     file.write_text("sku,title,price,Rabattgruppe\nA,Flour,2.50,15%\n")
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
+
+
+async def test_recipe_that_no_longer_fits_stops_the_feed(member: FeedHarness) -> None:
+    edit = EditCell(RowKey({"name": "Tea", "price": "42"}), "price", "4.20")
+    save_recipe(member.context.data_dir.columns, Recipe({"name": "title", "price": "price"}, steps=(edit,)))
+    file = member.directory / "stock.csv"
+    file.write_text("Name,Price\nTea,42\n")
+    member.add_feed(file)
+    await member.run_feed()
+    assert (await member.run_feed(accept=True)).new == 1
+    file.write_text("Name,Price\nTea,4\n")
+    run = await member.run_feed()
+    assert run.status is FeedRunStatus.NEEDS_CONFIRMATION
+    assert "no longer fits the file" in str(run.error_message)
+    assert member.published_listings()["tea"]["price_minor"] == 420
 
 
 async def test_price_list_does_not_remove_products(member: FeedHarness) -> None:

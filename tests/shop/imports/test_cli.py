@@ -283,7 +283,7 @@ def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
 
 def test_equally_good_price_columns_need_a_choice(member: NodeCli) -> None:
     path = member.write_file("Nr;Name;VK 1;VK 2\nA1;Bread;4,20;3,90\n")
-    assert "several columns may be 'Price'" in member.run_failing("stock", "import", path, "--column", "Nr=sku")
+    assert "may be the price: vk 1, vk 2" in member.run_failing("stock", "import", path, "--column", "Nr=sku")
     assert member.invoke("stock", "import", path, "--column", "VK 2=price", "--yes").exit_code == 0
     assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "3.90 EUR"
 

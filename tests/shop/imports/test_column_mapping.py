@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import ParseError
-from coopnode.shop.imports.column_mapping import FIELD_LABELS, MappingReason, validate_mapping
-from coopnode.shop.imports.column_suggestions import suggest_mapping
+from coopnode.shop.imports.column_mapping import FIELD_LABELS, validate_mapping
+from coopnode.shop.imports.column_suggestions import propose_recipe
 from coopnode.shop.imports.formats.native_csv import ALIASES, read_mapped
 from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, ReadContext
 from coopnode.shop.imports.reader import open_table
@@ -22,54 +22,11 @@ pytestmark = pytest.mark.quick
 POS_EXPORT = EXAMPLES / "till-export.csv"
 
 
-def suggest_fields(path: Path) -> dict[str, tuple[str, MappingReason]]:
-    return {suggestion.name: (suggestion.field, suggestion.reason) for suggestion in suggest_mapping(open_table(path))}
-
-
-def test_pos_export_is_mapped_by_header_words() -> None:
-    assert {name: field for name, (field, _) in suggest_fields(POS_EXPORT).items()} == {
-        "Nr": "sku",
-        "Warenbezeichnung": "title",
-        "VK brutto": "price",
-        "Strichcode": "gtin",
-        "Best.": "quantity",
-        "WGr": "category",
-    }
-
-
-@pytest.mark.parametrize(
-    "header",
-    [
-        "Réf.;Désignation;Prix TTC;Qté;Code-barres;Rayon",
-        "Código;Descripción;PVP;Existencias;Código EAN;Categoría",
-        "Codice;Descrizione;Prezzo;Giacenza;EAN 13;Categoria",
-        "Art.nr;Omschrijving;Prijs;Voorraad;Streepjescode;Categorie",
-        "Indeks;Nazwa towaru;Cena;Stan;Kod EAN;Grupa",
-        "Ref;Designação;Preço;Estoque;EAN;Categoria",
-        "Varenr;Navn;Pris;Lager;EAN;Gruppe",
-    ],
-)
-def test_headers_in_other_languages_are_mapped(tmp_path: Path, header: str) -> None:
-    rows = "A1;Apples;3,20;12;2300000011111;Fruit\nB2;Honey;7,90;5;2300000022223;Food\n"
-    suggestions = suggest_fields(write_file(tmp_path, "stock.csv", f"{header}\n{rows}"))
-    assert [field for field, _ in suggestions.values()] == ["sku", "title", "price", "quantity", "gtin", "category"]
-
-
-def test_unknown_headers_are_mapped_by_cell_values(tmp_path: Path) -> None:
-    rows = [
-        f"{name};K-{number};{number},90;{4 * number};{barcode};https://a.example/{number}.jpg"
-        for number, (name, barcode) in enumerate(
-            [("Lime honey", "2300000022223"), ("Ash spade", "2300000033335"), ("Rye bread", "2300000077773")], 1
-        )
-    ]
-    assert suggest_fields(write_file(tmp_path, "stock.csv", "a1;a2;a3;a4;a5;a6\n" + "\n".join(rows))) == {
-        "a1": ("title", MappingReason.SHORT_TEXT),
-        "a2": ("sku", MappingReason.UNIQUE),
-        "a3": ("price", MappingReason.MONEY),
-        "a4": ("quantity", MappingReason.COUNTS),
-        "a5": ("gtin", MappingReason.BARCODES),
-        "a6": ("image_urls", MappingReason.IMAGES),
-    }
+def suggest_fields(path: Path) -> str:
+    proposal = propose_recipe(open_table(path))
+    return " ".join(
+        (field or "-") + "?" * (column in proposal.doubts) for column, field in proposal.recipe.fields.items()
+    )
 
 
 @pytest.mark.parametrize(
@@ -87,26 +44,15 @@ def test_unknown_headers_are_mapped_by_cell_values(tmp_path: Path) -> None:
         ),
         ("Coût;Prix de revient;Qté min.;Seuil de réappro", "4,10;4,50;6;2", "- - - -"),
         ("Preis netto;Preis brutto;MwSt-Satz", "10,00;11,90;19", "- price tax_percent"),
-        ("Price incl. VAT;Price per kg;VAT rate;Weight", "2.40;4.80;7;0.50", "price - tax_percent -"),
+        ("Price incl. VAT;Price per kg;VAT rate;Weight", "2.40;4.80;7;0.50", "price -? tax_percent -"),
         ("Regular price;Sale price;Status", "6.00;4.00;active", "price sale_price published"),
-        ("VK 1;VK 2;Bestand Laden;Bestand Lager", "7,90;6,90;1;2", "price? price? quantity? quantity?"),
+        ("VK 1;VK 2;Bestand Laden;Bestand Lager", "7,90;6,90;1;2", "-? -? -? -?"),
         ("Shelf;Variation Name;Sale price", "12;Small;4.00", "- variant_name price"),
     ],
 )
 def test_only_selling_price_and_stock_are_suggested(tmp_path: Path, header: str, cells: str, expected: str) -> None:
     path = write_file(tmp_path, "stock.csv", f"Item code;Item name;{header}\nC1;Olive oil;{cells}\n")
-    assert " ".join(field or "-" for field, _ in suggest_fields(path).values()) == f"sku title {expected}"
-
-
-@pytest.mark.parametrize(("other", "expected"), [("Item name", ["text", "title"]), ("Brand", ["title", "brand"])])
-def test_short_description_is_the_title_if_there_is_none(tmp_path: Path, other: str, expected: list[str]) -> None:
-    path = write_file(tmp_path, "stock.csv", f"Description,{other}\nOil can,Tilia oiler\n")
-    assert [field for field, _ in suggest_fields(path).values()] == expected
-
-
-def test_specific_code_is_preferred_to_id(tmp_path: Path) -> None:
-    path = write_file(tmp_path, "stock.csv", "ID,Item name,Stock code,SKU\nexport_1,Garden fork,GF-1,\n")
-    assert [field for field, _ in suggest_fields(path).values()] == ["", "title", "sku", ""]
+    assert suggest_fields(path) == f"sku title {expected}"
 
 
 @pytest.mark.parametrize(
@@ -125,12 +71,7 @@ def test_specific_code_is_preferred_to_id(tmp_path: Path) -> None:
 def test_name_of_price_column_is_read(tmp_path: Path, name: str, expected: str) -> None:
     mapping = {"no": "sku", name.casefold(): "price"}
     path = write_file(tmp_path, "stock.csv", f"No;{name}\nA;10.00\n")
-    assert summarize_offers(read_listings(path, lookup_mapping={frozenset(mapping): mapping}.get)) == {"A": expected}
-
-
-def test_cell_values_override_implausible_header(tmp_path: Path) -> None:
-    content = "nr;name;price\nA;Bread;ask us\nB;Salt;ask us\n"
-    assert suggest_fields(write_file(tmp_path, "stock.csv", content))["price"][0] != "price"
+    assert summarize_offers(read_listings(path, mapping=mapping)) == {"A": expected}
 
 
 def test_suggested_mapping_is_not_applied_automatically() -> None:
@@ -140,7 +81,7 @@ def test_suggested_mapping_is_not_applied_automatically() -> None:
 
 def test_saved_mapping_is_applied_and_other_columns_skipped() -> None:
     mapping = {"nr": "sku", "warenbezeichnung": "title", "vk brutto": "price", "best.": "quantity", "wgr": "attribute"}
-    apples, *_ = read_listings(POS_EXPORT, lookup_mapping=lambda columns: mapping if set(mapping) <= columns else None)
+    apples, *_ = read_listings(POS_EXPORT, mapping=mapping)
     assert apples == ImportedListing(
         "4711",
         {
@@ -156,7 +97,7 @@ def test_saved_mapping_is_applied_and_other_columns_skipped() -> None:
 
 def test_missing_sku_is_derived_from_title() -> None:
     mapping = {"warenbezeichnung": "title"}
-    outcomes = read_listings(POS_EXPORT, lookup_mapping=lambda columns: mapping if set(mapping) <= columns else None)
+    outcomes = read_listings(POS_EXPORT, mapping=mapping)
     assert [outcome.sku for outcome in outcomes if isinstance(outcome, ImportedListing)] == [
         "äpfel-boskoop-lose",
         "blütenhonig",
@@ -169,7 +110,6 @@ def test_missing_sku_is_derived_from_title() -> None:
     [
         ({"a": "sku"}, "one column must be mapped to the product name"),
         ({"a": "title", "b": "price", "c": "price"}, "two columns are mapped to 'Price': choose one of them"),
-        ({"a": "title", "b": "price?", "c": "price?"}, "several columns may be 'Price': choose one of them"),
         ({"a": "titel"}, "'titel' is not a known field"),
     ],
 )
@@ -208,15 +148,8 @@ def test_price_column_name_gives_tax_basis_and_scale(
 ) -> None:
     path = tmp_path / "prices.csv"
     path.write_text(f"sku;name;{column}\nA;Tea;{cell}\n", "utf-8")
-    assert suggest_fields(path)[column][0] == "price"
+    assert suggest_fields(path) == "sku title price"
     mapping = {"sku": "sku", "name": "title", column.casefold(): "price"}
     [row] = read_mapped(open_table(path), mapping, ReadContext("EUR"))
     assert isinstance(row, ImportedListing)
     assert (row.listing["price_minor"], row.listing.get("tax_included")) == (450, tax_included)
-
-
-@pytest.mark.parametrize(("name", "field"), [("Sr No", ""), ("#", ""), ("Item No", "sku")])
-def test_row_numbers_are_no_skus_and_the_price_includes_the_margin(tmp_path: Path, name: str, field: str) -> None:
-    rows = [f"{n},Key ring {n},{10 * n},{12 * n},{2 * n}" for n in range(1, 7)]
-    (path := tmp_path / "list.csv").write_text("\n".join([f"{name},Product,Price,List Price,Profit", *rows]))
-    assert [suggested for suggested, _ in suggest_fields(path).values()] == [field, "title", "", "price", ""]

@@ -281,7 +281,7 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
 
     report = parse_page(await send(upload_form(member, bad))).text
     assert "1 invalid row. No changes were made" in report
-    assert "row 20002: has no title" in report
+    assert "Rows: 1 · has no title" in report
     assert (await node.perform(rpc(ListInventory)))["total"] == 0
     assert "20,000 products imported" in parse_page(await send(upload_form(member, bad, skip_bad_rows="1"))).text
     assert (await node.perform(rpc(ListInventory)))["total"] == 20_000
@@ -306,26 +306,23 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
         headers = {"Cookie": member.cookie, "Origin": node.url}
         return await node.request("POST", f"/admin/stock/import{path}", data=data, headers=headers)
 
-    mapping_response = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;frisch\n2;Salz;grob\n"))
-    assert "Map columns to fields" in parse_page(mapping_response).text
-    assert "a word in the column name matches" in parse_page(mapping_response).text
-    assert (await node.perform(rpc(ListInventory)))["total"] == 0
+    async def submit(page: HttpResponse, **fields: str) -> HttpResponse:
+        hidden = dict(re.findall(r'name="(file|confirmed)" value="([^"]*)"', page.text))
+        return await send("/continue", {"form": member.form, **hidden, **fields})
 
-    name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
-    form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
-    assert "One column must be mapped to the product name" in parse_page(await send("/continue", form), 400).text
-    rejected = await send("/continue", form | {"column-2": "brand", "complete": "1"})
-    assert 'value="brand" selected' in rejected.text
-    assert re.search(r'name="complete"[^>]* checked', rejected.text)
-    preview = await send("/continue", form | {"column-1": "title", "preview": "1"})
-    rendered = parse_page(preview).text
-    assert all(text in rendered for text in ("What buyers will see", "Bem (frisch)", "No column is read as the price"))
-    form["confirmed"] = re.findall(r'name="confirmed" value="(\w+)"', preview.text)[0]
-    assert "2 new products" in rendered
+    page = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;</textarea><b>\n2;Salz;grob\n"))
+    assert "<b>" not in page.text
+    page = await submit(page, complete="1", **{"column-1": "", "column-0": "", "column-2": "brand"})
+    assert "One column must be mapped to the product name" in parse_page(page).text
+    assert re.search(r'name="complete"[^>]* checked', page.text)
+    assert (await submit(page)).status == 400
+    await submit(page, **{"column-0": "sku", "column-1": "title", "column-2": ""})
+    page = await submit(await member.get("/admin/stock/import"), preview="1")
+    assert all(text in parse_page(page).text for text in ("2 new products", "No column is read as the price"))
     assert (await node.perform(rpc(ListInventory)))["total"] == 0
-    assert "2 products imported" in parse_page(await send("/continue", form | {"column-1": "title"})).text
+    assert "2 products imported" in parse_page(await submit(page)).text
     assert (await node.perform(rpc(ListInventory)))["total"] == 2
-    assert "Please upload the file again" in parse_page(await send("/continue", form), 400).text
+    assert "Please upload the file again" in parse_page(await submit(page), 400).text
 
     # The mapping is remembered for the next file with these columns.
     again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", preview="1")
@@ -359,7 +356,7 @@ async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode,
     name = re.findall(r'name="file" value="([^"]+)"', question.text)[0]
     await member.post_form("/admin/stock/import/continue", file=name, confirmed="other questions")
     assert await get_price() == 240
-    token = re.findall(r'name="confirmed" value="(\w+)"', question.text)[0]
+    token = re.findall(r'name="confirmed" value="([\w ]+)"', question.text)[0]
     done = await member.post_form("/admin/stock/import/continue", file=name, confirmed=token)
     assert await get_price() == 24_000
     time_ms = re.findall(r'name="imported_at_ms" value="(\d+)"', done.text)[0]
@@ -375,7 +372,7 @@ async def test_known_formats_need_no_column_mapping(node: RunningNode, member: A
         form = upload_form(member, content, preview="1")
         rendered = parse_page(await node.request("POST", "/admin/stock/import", data=form, headers=headers)).text
         assert f"{product_count} new product" in rendered
-        assert "Map columns to fields" not in rendered
+        assert "Skip column" not in rendered
 
 
 async def test_inventory_export(node: RunningNode, member: AdminSession) -> None:

@@ -89,7 +89,7 @@ if (saveBar) document.getElementById("product").addEventListener("input", () => 
 const editedForms = new Set([...document.querySelectorAll("[aria-invalid=true], .unsaved button[form]")].map(({ form }) => form));
 for (const form of document.querySelectorAll("form[data-unsaved]")) editedForms.add(form);
 document.addEventListener("input", ({ target }) => {
-  if (target.form?.getAttribute("method") === "post" && !target.closest(".count, .select, .bulk-actions")) editedForms.add(target.form);
+  if (target.form?.getAttribute("method") === "post" && !target.closest(".count, .select, .bulk-actions, #import-grid")) editedForms.add(target.form);
 });
 document.addEventListener("submit", ({ target }) => editedForms.delete(target));
 addEventListener("beforeunload", (event) => {

@@ -70,11 +70,30 @@ class SpreadsheetTable(TableSource):
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
         first = min(self.used)
         for index, header in self.used.items():
-            order = [header.columns.index(column) for column in self.used[first].columns]
+            positions = {column: position for position, column in enumerate(header.columns)}
+            order = [positions.get(column, position) for position, column in enumerate(self.used[first].columns)]
             for row, cells in _iter_rows(self.directory, index, self.sheets[index]):
                 if index == first or row > header.row:
                     number = row if index == first else row + index * SHEET_ROWS
+                    cells.extend([""] * (len(order) - len(cells)))
                     yield RawRow(number, number, number, [cells[position] for position in order])
+
+    def iter_sheet_rows(self) -> Iterator[RawRow]:
+        first = min(self.used)
+        return (RawRow(row, row, row, cells) for row, cells in _iter_rows(self.directory, first, self.sheets[first]))
+
+    def list_sheets(self) -> dict[str, bool]:
+        return {sheet.name: index in self.used for index, sheet in enumerate(self.sheets) if sheet.header}
+
+    def select_sheet(self, name: str) -> TableSource:
+        for index, sheet in enumerate(self.sheets):
+            if sheet.name == name and sheet.header:
+                return replace(self, parsed_header=sheet.header, used={index: sheet.header})
+        return super().select_sheet(name)
+
+    def replace_header(self, header: TableHeader) -> TableSource:
+        continued = self.used if header.row == self.header_row else {}
+        return replace(self, parsed_header=header, used=continued | {min(self.used): header})
 
     def find_outer_notes(self) -> list[str]:
         return super().find_outer_notes() if len(self.used) == 1 else []  # A note concerns only its own sheet.

@@ -1,1 +1,0 @@
-"""Make sense of tables in no known format."""

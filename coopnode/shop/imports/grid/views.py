@@ -1,0 +1,193 @@
+"""What the grid shows: a few rows for each cause of trouble, and then one page of the file."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from itertools import islice
+
+from coopnode.common.errors import TranslatableError
+from coopnode.common.i18n import Message
+from coopnode.shop.imports.grid.commands import MAX_SKIPPED_ROWS
+from coopnode.shop.imports.grid.corrections import CorrectedTable
+from coopnode.shop.imports.grid.editor import Draft, GridEditor, get_header_choice
+from coopnode.shop.imports.grid.recipes import describe_step
+from coopnode.shop.imports.grid.targets import Findings, GridTarget, RowOutcome, RowStatus
+from coopnode.shop.imports.models import SHEET_ROWS
+from coopnode.shop.imports.table_sources import RawRow
+
+QUICK_ROWS = 1_000
+"""So many rows are checked before a correction is shown. The page then asks for the rest."""
+PAGE_ROWS = 40
+MAX_COLUMNS = 150
+_MAX_CAUSES = 12
+_ROWS_PER_CAUSE = 5
+_HEADER_CHOICES = 60
+_WORDED_NUMBER = re.compile(r"(?P<before>\D*?)[€$£]?\d(?:[\d.,' ]*\d)?(?: ?[€$£])?(?P<after>.*)")
+
+
+@dataclass
+class GridRow:
+    """A row's corrected cells, and what they become. A row with several prices has several outcomes."""
+
+    number: int
+    cells: list[str]
+    outcomes: list[RowOutcome]
+
+    @property
+    def label(self) -> int:
+        """The row's number in its sheet."""
+        return self.number % SHEET_ROWS
+
+
+@dataclass
+class CauseGroup:
+    """The rows that are refused or doubtful for the same reason."""
+
+    example: RowOutcome
+    column: int | None
+    count: int = 0
+    numbers: list[int] = field(default_factory=list)
+    rows: list[GridRow] = field(default_factory=list)
+
+    @property
+    def faulty_cell(self) -> str:
+        """The first row's cell in `column`."""
+        return "" if self.column is None else self.rows[0].cells[self.column][:200]
+
+    @property
+    def surplus_text(self) -> str:
+        """What to offer for replacement: the words around a number, but nothing that valid numbers have too."""
+        match = _WORDED_NUMBER.fullmatch(self.faulty_cell)
+        text = (match["after"] or match["before"]) if match else self.faulty_cell
+        return text if text.strip("0123456789.,'+-() ") else ""
+
+
+@dataclass
+class GridView:
+    """The values of `macros/grid.html`."""
+
+    target: GridTarget
+    table: CorrectedTable
+    page: int
+    findings: Findings = field(default_factory=Findings)
+    problem: Message | None = None
+    """What must be chosen before any row can be read."""
+    counts: Counter[RowStatus] = field(default_factory=Counter)
+    groups: list[CauseGroup] = field(default_factory=list)
+    rows: list[GridRow] = field(default_factory=list)
+    has_next_page: bool = False
+    doubts: dict[str, str] = field(default_factory=dict)
+    """Those of the proposal that no choice has settled."""
+    first_rows: dict[int, str] = field(default_factory=dict)
+    """The text of the rows that can be the header, by number."""
+
+    @property
+    def header(self) -> tuple[str, ...]:
+        """The headings of the columns that are shown."""
+        return self.table.header[:MAX_COLUMNS]
+
+    @property
+    def header_row(self) -> int:
+        """The selected one of `first_rows`, or 0."""
+        return get_header_choice(self.table)
+
+    @property
+    def preamble(self) -> list[str]:
+        """The text of the rows above the table."""
+        last = self.table.header_row
+        return [text for number, text in self.first_rows.items() if number <= last and number != self.header_row]
+
+    @property
+    def steps(self) -> list[Message]:
+        """The corrections so far."""
+        return list(map(describe_step, self.table.recipe.steps))
+
+
+def build_view(
+    editor: GridEditor, target: GridTarget, draft: Draft | None, page: str = "", *, is_quick: bool = False
+) -> GridView | None:
+    """Check a draft's rows and return its grid, or None if it is no table.
+
+    This needs no lock. If the draft changes meanwhile, the check is abandoned and the result is None.
+    """
+    with suppress(FileNotFoundError):
+        return _build_view(editor, target, draft, page, is_quick=is_quick) if draft else None
+    return None
+
+
+def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str, *, is_quick: bool) -> GridView | None:
+    if (table := draft.table) is None:
+        return None
+    view = GridView(target, table, int(page) if re.fullmatch("[1-9][0-9]{0,5}", page) else 1)
+    end = view.page * PAGE_ROWS
+    outcomes: dict[int, list[RowOutcome]] = defaultdict(list)
+    groups: dict[object, CauseGroup] = {}
+    on_page: list[int] = []
+    try:
+        if is_quick and any(islice(table.source.iter_raw_rows(), end + QUICK_ROWS, None)):
+            view.table = replace(table, max_rows=end + QUICK_ROWS)
+        on_page = [row.number for row in islice(table.iter_body(), end - PAGE_ROWS, end + 1)]
+        view.has_next_page = len(on_page) > PAGE_ROWS
+        _describe_header(view, draft)
+        for outcome in target.check(view.table, view.findings):
+            view.counts[outcome.status] += 1
+            if _add_to_group(groups, outcome, table) or outcome.number in on_page:
+                outcomes[outcome.number].append(outcome)
+            if editor.version != draft.version:
+                return None
+    except TranslatableError as error:
+        view.problem = error.message
+    view.groups = sorted(groups.values(), key=lambda group: (group.example.status != "refused", -group.count))
+    rows = _load_rows(view, {*outcomes, *on_page}, outcomes)
+    for group in view.groups:
+        group.rows = [rows.pop(number) for number in group.numbers[:_ROWS_PER_CAUSE] if number in rows]
+    view.groups = [group for group in view.groups if group.rows]
+    view.rows = [rows[number] for number in on_page[:PAGE_ROWS] if number in rows]
+    return view
+
+
+def _describe_header(view: GridView, draft: Draft) -> None:
+    table = view.table
+    for row in islice(table.source.iter_sheet_rows(), _HEADER_CHOICES):
+        if text := " · ".join(filter(str.strip, row.cells[:MAX_COLUMNS])):
+            view.first_rows[row.number] = text[:300]
+    if not draft.is_familiar:
+        proposal = view.target.propose(table.source)
+        for column, name in proposal.doubts.items():
+            is_unchanged = table.recipe.fields.get(column) == proposal.recipe.fields[column]
+            if is_unchanged and table.recipe.find_columns(name) == proposal.recipe.find_columns(name):
+                view.doubts[column] = name
+
+
+def _add_to_group(groups: dict[object, CauseGroup], outcome: RowOutcome, table: CorrectedTable) -> bool:
+    """Count a row under its cause, if it needs attention, and return whether it is shown there."""
+    if outcome.cause is None or outcome.status == "skipped":
+        return False
+    reason = outcome.cause.values.get("reason")
+    key = outcome.column, reason.id if isinstance(reason, Message) else outcome.cause.id
+    if key not in groups:
+        if len(groups) == _MAX_CAUSES:
+            return False
+        columns = table.columns[:MAX_COLUMNS]
+        groups[key] = CauseGroup(outcome, columns.index(outcome.column) if outcome.column in columns else None)
+    group = groups[key]
+    group.count += 1
+    if group.count <= MAX_SKIPPED_ROWS:
+        group.numbers.append(outcome.number)
+    return group.count <= _ROWS_PER_CAUSE
+
+
+def _load_rows(view: GridView, numbers: Iterable[int], outcomes: dict[int, list[RowOutcome]]) -> dict[int, GridRow]:
+    rows = {number: GridRow(number, [""] * len(view.header), outcomes[number]) for number in numbers}
+    for row in islice((row for row in view.table.iter_body() if row.number in rows), len(rows)):
+        rows[row.number].cells = _fit_cells(row, len(view.table.columns))[:MAX_COLUMNS]
+    return rows
+
+
+def _fit_cells(row: RawRow, width: int) -> list[str]:
+    cells = [cell.strip() for cell in row.cells] + [""] * (width - len(row.cells))
+    return [*cells[: width - 1], " | ".join(filter(None, cells[width - 1 :]))]

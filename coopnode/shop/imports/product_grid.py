@@ -1,0 +1,131 @@
+"""Products as a target of the grid. It runs the import's own reader, so the preview cannot differ from the result."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import islice
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from coopnode.common.country_defaults import has_net_prices
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.i18n import Message
+from coopnode.common.money import find_currencies
+from coopnode.shop.imports import column_mapping, models, reader
+from coopnode.shop.imports.column_names import describe_price_column
+from coopnode.shop.imports.column_suggestions import propose_recipe
+from coopnode.shop.imports.csv_reader import CsvTable
+from coopnode.shop.imports.encodings import CODE_PAGES
+from coopnode.shop.imports.formats.importers import google_merchant
+from coopnode.shop.imports.grid.corrections import CorrectedTable
+from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
+from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, Findings, Proposal, RowOutcome, Setting
+from coopnode.shop.imports.pipeline import ImportOptions
+from coopnode.shop.imports.review import FileReading, describe_offer
+from coopnode.shop.imports.rpc_schemas import ImportReport
+from coopnode.shop.imports.table_sources import TableRow, TableSource
+
+_TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
+_CODE_PAGE = Setting("code_page", Message("Character set"), CODE_PAGES)
+_COMMON_FIELDS = (
+    "title", "price", "sku", "quantity", "unit", "pack", "variant_name", "text", "category", "brand", "gtin",
+    "tax_percent", "attribute",
+)  # fmt: skip
+_FIELDS_BY_CAUSE = {"has no title": "title", "has no SKU": "sku"}
+_NO_PRICE = Message("no price in the file")
+_SAMPLE_ROWS = 50
+
+
+class ProductTarget:
+    """See `GridTarget`."""
+
+    name = PRODUCTS
+    fields: Mapping[str, Message] = {
+        name: Message(column_mapping.FIELD_LABELS[name]) for name in (*_COMMON_FIELDS, *column_mapping.FIELD_LABELS)
+    }
+    repeatable_fields: Collection[str] = column_mapping.REPEATABLE_FIELDS
+    name_fields: Sequence[str] = ("sku", "title")
+    result_label = Message("What buyers will see")
+
+    def __init__(self, data_dir: DataDirectory, options: ImportOptions, country: str, now_ms: int) -> None:
+        self.options = options
+        self._data_dir = data_dir
+        self._country = country
+        self._now_ms = now_ms
+
+    def open(self, path: Path, recipes: RecipeBook) -> TableSource | None:
+        """Return the file's table, if it is one. Raises UnreadableFileError."""
+        source = reader.open_file(path, recipes)
+        if not isinstance(source, TableSource):
+            return None
+        if recipes.find(source.columns) is None:
+            reader.reject_other_tables(source)
+        return source
+
+    def propose(self, table: TableSource) -> Proposal:
+        """Propose fields. Those of a known format apply only once the seller asks to choose them."""
+        proposal = propose_recipe(table)
+        if reader.has_vendor_format(table):
+            return Proposal(Recipe(proposal.recipe.fields, uses_format=True))
+        return proposal
+
+    def check(self, table: CorrectedTable, findings: Findings) -> Iterator[RowOutcome]:
+        """Yield each product as buyers will see it, or why its row is not imported."""
+        findings.settings = self._list_settings(table)
+        if isinstance(table.source, CsvTable) and table.source.encoding in CODE_PAGES:
+            findings.settings.append(_CODE_PAGE)
+        reading = FileReading(
+            self._data_dir, table.path, self.options, self._country, ImportReport(), self._now_ms, table
+        )
+        if not reading.is_plain:
+            findings.format_name = reader.FORMATS[reading.format_name].description
+        if reading.format_name == google_merchant.FORMAT.name:  # Its specification leaves none of these open.
+            findings.settings = []
+        price_column = "".join(table.recipe.find_columns("price"))
+        for row in reading.iter_results():
+            if isinstance(row, models.ImportedListing):
+                title = row.listing.get("title", row.sku)
+                details = describe_offer(row, self._country, is_brief=True)
+                if price_column and "price_minor" not in row.listing and not row.dated_prices:
+                    yield RowOutcome(row.row, "doubtful", _NO_PRICE, price_column, title, details)
+                else:
+                    yield RowOutcome(row.row, "ready", title=title, details=details)
+            elif isinstance(row, models.BadRow):
+                yield _describe_refusal(row, table.recipe)
+            elif not isinstance(row, models.ReplacedSku):
+                yield RowOutcome(row.row, "skipped", row.cause)
+        if table.max_rows is None:
+            findings.questions = reading.ask()
+            findings.notes = reading.list_notes()
+
+    def _list_settings(self, table: CorrectedTable) -> list[Setting]:
+        """Return the settings with what the file says about them."""
+        fields = table.recipe.fields.values()
+        column = next(iter(table.recipe.find_columns(*column_mapping.PRICE_FIELDS)), "")
+        noted = reader.apply_notes(table, models.ReadContext(self.options.currency))
+        heading = describe_price_column(table.header[table.columns.index(column)] if column else "", noted.currency)
+        prices = (row.get(column) for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow))
+        symbols = next(filter(None, map(find_currencies, prices)), ())
+        currency = heading.currency or (symbols[0] if symbols and noted.currency not in symbols else noted.currency)
+        has_currency = bool(heading.currency or noted.noted_currency or len(symbols) == 1 or noted.currency in symbols)
+        stated = noted.tax_included if heading.tax_included is None else heading.tax_included
+        is_net = has_net_prices(self._country) if stated is None else not stated
+        by_currency = replace(CURRENCY, default=currency, is_doubtful=not has_currency)
+        by_tax = replace(_TAX_BASIS, default="net" if is_net else "gross", is_doubtful=stated is None)
+        is_foreign_format = table.recipe.uses_format and reader.has_vendor_format(table)
+        return [
+            CURRENCY if "currency" in fields or not column else by_currency,
+            _TAX_BASIS if "tax_included" in fields or not column or is_foreign_format else by_tax,
+            DECIMAL,
+        ]
+
+
+def _describe_refusal(row: models.BadRow, recipe: Recipe) -> RowOutcome:
+    is_duplicate = isinstance(row, models.DuplicateRow)
+    column = str(row.cause.values.get("column", ""))
+    if is_duplicate:
+        column = next(iter(recipe.find_columns("sku", "title")), "")
+    elif field := _FIELDS_BY_CAUSE.get(row.cause.id):
+        column = "".join(recipe.find_columns(field))
+    return RowOutcome(row.row, "refused", row.cause, column, is_duplicate=is_duplicate)

@@ -1,0 +1,32 @@
+"""Correcting a bank's CSV file in the grid."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.modules.bank.csv_grid import StatementTarget
+from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
+from coopnode.shop.imports.grid.recipes import RecipeBook
+from tests.support.grids import GridSession
+
+
+def test_balance_checks_the_choices_and_they_are_reused(tmp_path: Path) -> None:
+    text = "Date;Memo;Amount;Way;Balance\n14.01.2027;Flour;12,50;P;22,50\n15.01.2027;Rent;7,00;M;15,50\n"
+    data_dir = DataDirectory(tmp_path)
+    target = StatementTarget(data_dir.columns, "EUR", "Europe/Berlin")
+    grid = GridSession(data_dir, target, f"{text}Sum;Clara;5,50;;\n".encode())
+    assert "No amount has a sign" in str(grid.correct({}).problem)
+    assert "Choose the mark" in str(grid.correct({"column-3": "direction"}).problem)
+
+    view = grid.correct({"setting-credit_mark": "=M"})
+    assert [(group.example.status, group.numbers) for group in view.groups] == [("refused", [4]), ("doubtful", [3])]
+    assert "off by 14.00 EUR" in str(view.findings.questions[0])
+    view = grid.correct({"setting-credit_mark": "=P", "step": "skip", "rows": "4"})
+    assert (view.groups, view.findings.questions) == ([], [])
+
+    target.remember(view.table.recipe)
+    assert "Clara" not in data_dir.columns.read_text()
+    statement = read_csv(text, CsvLayout(currency="EUR", recipes=RecipeBook.load(data_dir.columns, target.name)))
+    assert [entry.amount_minor for entry in statement.entries] == [1_250, -700]
+    assert target.read(grid.draft) == [statement]

@@ -1,0 +1,108 @@
+"""Correcting a product table, and reusing the corrections."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import TranslatableError
+from coopnode.shop.imports import runner
+from coopnode.shop.imports.grid.views import GridView
+from coopnode.shop.imports.product_grid import ProductTarget
+from tests.shop.imports.importing_shop import ImportingShop
+from tests.support.grids import GridSession
+from tests.support.members import InMemoryCoop
+from tests.support.spreadsheets import write_ods
+
+OPTIONS = runner.ImportOptions("EUR")
+WINES = "Item,Price,Note\nWine,4.50,glass\nWine,19.00,bottle"
+
+
+def upload(directory: Path, content: bytes) -> GridSession:
+    data_dir = DataDirectory(directory)
+    return GridSession(data_dir, ProductTarget(data_dir, OPTIONS, "DE", 0), content)
+
+
+def list_offers(view: GridView) -> list[str]:
+    assert (view.problem, view.groups) == (None, [])
+    outcomes = (outcome for row in view.rows for outcome in row.outcomes if outcome.status == "ready")
+    return [" ".join([outcome.title, *map(str, outcome.details)]).replace(" for 1 pc.", "") for outcome in outcomes]
+
+
+@pytest.mark.parametrize(
+    ("text", "form", "offers"),
+    [
+        ("Name;Prix TTC €\nGlue;6,40", {"setting-currency": "CHF", "setting-tax": "net"}, ["Glue 6.40 CHF plus tax"]),
+        ("Name;Price\nSaw;1.250", {"setting-decimal": ","}, ["Saw 1250.00 EUR"]),
+        ("Name;Price\nTea;€12,50 incl. btw", {"step": "replace", "column": "1", "old": " i*"}, ["Tea 12.50 EUR"]),
+        ("Name,Price\nTea,2,50", {"step": "edit", "rows": "2", "column": "1", "text": "2,50"}, ["Tea 2.50 EUR"]),
+        ("Name,Price\nTea,2\nJam,", {"step": "fill", "column": "1"}, ["Tea 2.00 EUR", "Jam 2.00 EUR"]),
+        ("Name,Origin,\nTea,India,2", {"column-2": "price"}, ["Tea 2.00 EUR"]),
+        ("Farm,Lane,Town\nName,Price,\nTea,2,", {"header_row": "2"}, ["Tea 2.00 EUR"]),
+        (WINES, {"step": "keep"}, ["Wine 4.50 EUR", "Wine 19.00 EUR"]),
+        (WINES, {"step": "skip", "rows": "2"}, ["Wine 19.00 EUR"]),
+        (WINES, {"step": "join", "column": "0", "other": "2"}, ["Wine, glass 4.50 EUR", "Wine, bottle 19.00 EUR"]),
+        (
+            "Produits;Lot;Prix\nVin;Bouteille;8\n;Carton de 6;45",
+            {},
+            ["Vin, Bouteille 8.00 EUR", "Vin, Carton de 6 45.00 EUR"],
+        ),
+    ],
+)
+def test_correction_changes_the_result(tmp_path: Path, text: str, form: dict[str, str], offers: list[str]) -> None:
+    assert list_offers(upload(tmp_path, text.encode()).correct(form)) == offers
+
+
+def test_sheet_can_be_chosen(tmp_path: Path) -> None:
+    path = write_ods(tmp_path / "list.ods", [("sku", "title"), ("A", "Tea")], Jams=[("Name", "Price"), ("Plum", 3)])
+    assert list_offers(upload(tmp_path, path.read_bytes()).correct({"sheet": "Jams"})) == ["Plum 3.00 EUR"]
+
+
+def test_code_page_can_be_chosen(tmp_path: Path) -> None:
+    grid = upload(tmp_path, "Name,Price\nMüsli,3".encode("cp850"))
+    assert list_offers(grid.correct({"setting-code_page": "cp850"})) == ["Müsli 3.00 EUR"]
+
+
+def test_digits_are_not_offered_for_replacement(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Name,Price\nTea,0\nJam,10\nOil,-5\nSalt,2 net").correct({})
+    assert [group.surplus_text for group in view.groups] == ["", " net", ""]
+
+
+def test_invalid_forms_change_nothing(tmp_path: Path) -> None:
+    grid = upload(tmp_path, WINES.encode())
+    for form in (
+        {"file": "older", "step": "keep"},
+        {"step": "fill", "column": "3"},
+        {"step": "skip", "rows": "9"},
+        {"remove": "0"},
+        {"column-0": "color"},
+        {"setting-currency": "<b>"},
+        {"sheet": "Other"},
+    ):
+        with pytest.raises(TranslatableError):
+            grid.correct(form)
+    assert [str(group.example.cause) for group in grid.correct({}).groups] == ["has the same name as row 2"]
+
+
+def test_recipe_is_reused_while_it_fits(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    grid = upload(data_dir.path, b"Name,Price,Stock\nTea,4.2O,5\nJam,3,1\n")
+    grid.correct({"setting-currency": "CHF", "step": "edit", "rows": "2", "column": "1", "text": "4.20"})
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    # Version 0.3 would apply the fields without the corrections if it recognized the header.
+    assert json.loads(data_dir.columns.read_text())[0].keys() > {"name", "price", "stock"}
+
+    assert shop.import_text("Name,Price,Stock\nJam,3.10,1\nTea,4.2O,4\n").is_imported
+    for text, question in (
+        ("Name,Price,Stock\nTea,4.50,4\n", "no longer fits the file: Set 'price'"),
+        ("Name,Price,Stock,Brand\nOil,9,4,Olea\n", "these columns differ: brand"),
+    ):
+        assert question in str(shop.import_text(text).questions[0])
+    assert [(item["price_minor"], item["currency"]) for item in shop.get_listings().values()] == [
+        (310, "CHF"),
+        (420, "CHF"),
+    ]
