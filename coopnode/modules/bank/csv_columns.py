@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Sequence
+from functools import lru_cache
 
 from coopnode.common import money
 from coopnode.common.errors import ParseError, truncate_input
@@ -138,6 +139,7 @@ def parse_amount(text: str, currency: str, decimal: str | None) -> int:
     return to_minor(-number if sign < 0 else number, currency)
 
 
+@lru_cache(maxsize=256)
 def find_currency(text: str) -> str:
     """Return the currency of a cell that has only a currency, or an amount with one; otherwise ""."""
     code = text.strip("0123456789-−–+().,' \u00a0")

@@ -64,6 +64,7 @@ class StatementRows:
         self._amount_fields = ("amount",) if "amount" in fields else ("credit", "debit")
         self._rows = list(table.iter_body())
         self._dated = [row for row in self._rows if is_date(self._get(row, "date"))]
+        self._transactions = list(filter(self._has_amount, self._dated))
         self._bookings: list[_Booking] = []
         self._pending_count = 0
         self._open_choices: list[Message] = []
@@ -79,17 +80,18 @@ class StatementRows:
 
     def read(self) -> list[RowOutcome]:
         """Return what became of each row. Raises ParseError if a column or a setting has to be chosen first."""
-        has_amounts = not self._dated or any(map(self._has_amount, self._dated))
+        has_amounts = not self._dated or self._transactions
         if "date" not in self._indexes or self._amount_fields[0] not in self._indexes or not has_amounts:
             raise ParseError("choose the columns for the date and the amount")
         if "amount" in self._indexes and not self._indexes.keys().isdisjoint({"credit", "debit"}):
             raise ParseError("choose either one column for the amount, or two for money in and money out")
         outcomes = {row.number: self._read_row(row) for row in self._rows}
-        difference = self.build_statement().difference_minor
-        self._choose_signs(is_proven=difference == 0 and len(self._bookings) > 1)
+        balance = _follow_balance(self._bookings)
+        adds_up = balance.opening_minor is not None and not balance.difference_minor
+        self._choose_signs(is_proven=adds_up and len(self._bookings) > 1)
         if self._open_choices:
             raise ParseError(self._open_choices[0])
-        for number in _follow_balance(self._bookings).breaks if difference else ():
+        for number in () if adds_up else balance.breaks:
             cause = Message("the balance does not follow from the one before")
             outcomes[number] = replace(outcomes[number], status="doubtful", cause=cause, column=self._name("balance"))
         return list(outcomes.values())
@@ -120,7 +122,7 @@ class StatementRows:
         return value
 
     def _choose_currency(self, default: str) -> str:
-        sample = [row for row in self._dated[:MAX_SAMPLE_ROWS] if self._has_amount(row)]
+        sample = self._transactions[:MAX_SAMPLE_ROWS]
         stated = list(map(self._find_stated_currency, sample))
         if stated and all(stated):
             return self._chosen.get(CURRENCY.name) or stated[0]
@@ -164,7 +166,7 @@ class StatementRows:
 
     def _choose_marks(self) -> dict[str, int]:
         """Return the sign of each mark. If there are two at most, a person can say which is which."""
-        marks = sorted({self._get(row, "direction") for row in self._dated if self._has_amount(row)})
+        marks = sorted({self._get(row, "direction") for row in self._transactions})
         signs = {mark: parse_sign(mark) for mark in marks}
         if not {"amount", "direction"} <= self._indexes.keys() or all(signs.values()) or len(marks) > 2:
             return signs
@@ -175,7 +177,7 @@ class StatementRows:
     def _choose_signs(self, *, is_proven: bool) -> None:
         if "amount" not in self._indexes or "direction" in self._indexes or not self._bookings:
             return
-        signs = [split_amount(self._get(row, "amount"))[0] for row in self._dated if self._has_amount(row)]
+        signs = [split_amount(self._get(row, "amount"))[0] for row in self._transactions]
         if 2 * signs.count(-1) < len(signs) and re.search(r"\bcard\b", " ".join(self._table.columns)):
             is_clear = False
             question = Message("card statements may invert the signs; choose what positive amounts are")
@@ -209,8 +211,7 @@ class StatementRows:
             self._bookings.append(booking := self._parse_row(row))
         except ParseError as error:
             return RowOutcome(row.number, "refused", error.message, self._name(self._field))
-        title = money.format_minor(booking.entry.amount_minor, booking.entry.currency)
-        return RowOutcome(row.number, "ready", title=title, details=_describe(booking))
+        return RowOutcome(row.number, "ready", details=_describe(booking))
 
     def _parse_row(self, row: RawRow) -> _Booking:
         self._field = ""
@@ -265,8 +266,8 @@ class StatementRows:
         return csv_columns.parse_amount(text, currency, self._decimal) if text else 0
 
     def _find_stated_currency(self, row: RawRow) -> str:
-        cells = self._get(row, "currency").upper(), *self._get_amounts(row)
-        return self._heading_currency or next(filter(None, map(find_currency, cells)), "")
+        stated = self._heading_currency or find_currency(self._get(row, "currency").upper())
+        return stated or next(filter(None, map(find_currency, self._get_amounts(row))), "")
 
     def _has_amount(self, row: RawRow) -> bool:
         return any(map(str.isdigit, "".join(self._get_amounts(row))))
@@ -312,6 +313,7 @@ def _is_summary(row: RawRow) -> bool:
 
 def _describe(booking: _Booking) -> Iterator[str]:
     entry = booking.entry
+    yield money.format_minor(entry.amount_minor, entry.currency)
     yield from filter(None, (format_calendar_date(entry.booked_on), entry.name[:40], entry.text[:60]))
 
 
