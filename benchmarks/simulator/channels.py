@@ -1,4 +1,4 @@
-"""The encrypted channels of simulated connections (protocol/spec/transport.md section 1).
+"""The encrypted channels of simulated connections (protocol/spec/core.md section 6).
 
 Every connection pays for the channel's round trip and bytes. Most scenarios leave out the cryptography, which would
 only slow them down; `open_encrypted_pipes` runs the real code.

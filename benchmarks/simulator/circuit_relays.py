@@ -1,4 +1,4 @@
-"""A simulated node that uses and offers circuit relays (protocol/spec/transport.md section 4).
+"""A simulated node that uses and offers circuit relays (protocol/spec/transport.md section 3).
 
 Reservations use the real messages and timeouts, and relays are announced in real contact statements, so callers can
 act on outdated ones. The network models the token exchange as a delay. A relay's limits are not modeled.

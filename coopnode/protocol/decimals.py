@@ -1,7 +1,7 @@
 """Exact decimal numbers in signed data: quantities, unit prices and tax rates.
 
 The encoding has no floats. A whole number is encoded as an integer and any other as text, such as "0.35", so each
-number has one encoding. See protocol/spec/encoding.md.
+number has one encoding. See protocol/spec/core.md §1.3.
 """
 
 from __future__ import annotations

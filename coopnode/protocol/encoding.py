@@ -1,7 +1,7 @@
 """Canonical encoding: the strict MessagePack subset used for all signed data.
 
 Each value has exactly one encoding. `decode` enforces this by re-encoding and comparing, and never normalizes its
-input. See protocol/spec/encoding.md.
+input. See protocol/spec/core.md §2.
 """
 
 from __future__ import annotations

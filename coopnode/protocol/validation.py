@@ -1,6 +1,6 @@
 """Composable validators for decoded maps and arrays.
 
-Validators never fill in defaults; optional fields must be declared. See protocol/spec/encoding.md.
+Validators never fill in defaults; optional fields must be declared. See protocol/spec/core.md §1.3.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Exact decimal numbers and their single encoding (protocol/spec/encoding.md)."""
+"""Exact decimal numbers and their single encoding (protocol/spec/core.md §1.3)."""
 
 from __future__ import annotations
 

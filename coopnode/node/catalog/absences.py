@@ -1,7 +1,7 @@
 """Which sellers are away: their nodes have given no sign of life for days, so an order would go unanswered.
 
 The evidence is the heartbeats that every running node gossips. Each site judges by those that have reached it, because
-an order placed there takes the same way. See protocol/spec/catalog.md, section 3.7.
+an order placed there takes the same way. See protocol/spec/catalog.md, section 3.1.
 """
 
 from __future__ import annotations

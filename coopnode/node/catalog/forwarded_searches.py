@@ -1,4 +1,4 @@
-"""Searches that a partial replica asks a full one to run. See protocol/spec/gossip.md section 9.1.
+"""Searches that a partial replica asks a full one to run. See protocol/spec/gossip.md section 7.1.
 
 An answer only names listings. Their contents are fetched and verified separately, so the other node can omit, reorder
 or miscount results, but cannot alter a title or a price on a product page.

@@ -1,4 +1,4 @@
-"""What outsiders see of proposals and minutes. See protocol/spec/consensus.md, section 17.1.
+"""What outsiders see of proposals and minutes. See protocol/spec/consensus.md, section 13.1.
 
 Everything here is an allow list: a field or a kind of entry that is not named stays with the members.
 """

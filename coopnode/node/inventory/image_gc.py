@@ -30,7 +30,7 @@ TOUCH_AFTER_DAYS = 10
 """The age at which a referenced image's modification time is refreshed."""
 RETENTION_DAYS = 30 + TOUCH_AFTER_DAYS
 _HASH_PREFIX = b"\xc4\x20"
-"""The bytes that precede a 32-byte value, such as an image hash, in an encoded record (protocol/spec/encoding.md)."""
+"""The bytes that precede a 32-byte value, such as an image hash, in an encoded record (protocol/spec/core.md §2.1)."""
 _HASHES = re.compile(_HASH_PREFIX + rb"(?=(.{32}))", re.S)
 
 

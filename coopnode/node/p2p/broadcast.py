@@ -79,7 +79,7 @@ class GossipBroadcaster:
 
     @property
     def is_in_clique(self) -> bool:
-        """Whether all peers have the same neighbors as this node. See protocol/spec/gossip.md §5.5."""
+        """Whether all peers have the same neighbors as this node. See protocol/spec/gossip.md §3.5."""
         return all(connection.neighbors_hash == self._sent_hashes[connection] for connection in self._list_responsive())
 
     def _list_responsive(self) -> list[PeerConnection]:

@@ -1,4 +1,4 @@
-"""Offers channels to a machine that waits for a backup at a member's address. See protocol/spec/transport.md §5.
+"""Offers channels to a machine that waits for a backup at a member's address. See protocol/spec/transport.md §4.
 
 That machine cannot answer a handshake, because it does not know the co-op yet, and cannot dial a holder behind a
 router. So we open the connection and let it act as the dialer. It gets only what any caller gets: a backup is still

@@ -1,4 +1,4 @@
-"""Authentication of a member's requests in the HTTP tunnel. See protocol/spec/transport.md section 2.
+"""Authentication of a member's requests in the HTTP tunnel. See protocol/spec/transport.md §1.
 
 The proof is bound to the channel, so the node that receives it cannot use it anywhere else.
 """

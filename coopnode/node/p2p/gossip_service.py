@@ -355,7 +355,7 @@ class GossipService:
     def _refuse(self, connection: PeerConnection, peer_slot: int) -> None:
         """Close the connection of a peer that is no member, unless it has yet to fetch the block that removed it.
 
-        That peer is never admitted, so the admission timeout closes its connection. See protocol/spec/gossip.md §2.
+        That peer is never admitted, so the admission timeout closes its connection. See protocol/spec/core.md §9.2.
         """
         state = self._context.require_state()
         entry = state.members.get(connection.peer or b"")

@@ -2,7 +2,7 @@
 
 Requests go through the HTTP tunnel. Any node may supply the genesis and the roster proof, because they are verified
 against the co-op ID in the invitation. The invitation itself goes only to a node that proves to be a member on that
-roster. Blocks are for members, so they follow after admission. See protocol/spec/identity.md section 3.2.
+roster. Blocks are for members, so they follow after admission. See protocol/spec/core.md §7.2.
 """
 
 from __future__ import annotations

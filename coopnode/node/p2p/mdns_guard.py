@@ -2,7 +2,7 @@
 
 Anyone on the LAN can announce their own address for a member and forward the connection to a real node. They cannot
 read or change it, but they can hold frames back, and a node does not dial a member to which it seems connected. See
-protocol/spec/gossip.md section 5.1.
+protocol/spec/gossip.md section 3.1.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The HTTP client for all requests to other nodes. See protocol/spec/transport.md section 2.
+"""The HTTP client for all requests to other nodes. See protocol/spec/core.md section 6.3.
 
 Requests run inside the encrypted channel, and none is sent before the listener has proved that it is the expected one.
 The address policy applies, responses are limited in size, and idle tunnels are kept open for reuse.

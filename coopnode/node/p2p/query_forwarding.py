@@ -1,4 +1,4 @@
-"""Forward queries to nodes that store more catalogs than this one. See protocol/spec/gossip.md section 9.1.
+"""Forward queries to nodes that store more catalogs than this one. See protocol/spec/gossip.md section 7.1.
 
 Every listing must come with a Merkle proof under a head (the catalog's version and root hash, signed by its author),
 and is marked stale if a newer head is known locally. A query goes to a few nodes at most, with bounded time and size.

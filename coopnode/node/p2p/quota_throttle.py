@@ -6,7 +6,7 @@ it.
 
 An author who exceeds the quota enters a cooldown, during which their new catalog versions are queued. When it ends,
 only the newest version of each catalog is processed. The cooldown repeats while the author keeps publishing too fast.
-See protocol/spec/gossip.md.
+See protocol/spec/catalog.md §4.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The server side of the HTTP tunnel. See protocol/spec/transport.md section 2.
+"""The server side of the HTTP tunnel. See protocol/spec/core.md section 6.3.
 
 Tunnels end in an aiohttp application of their own, which has only the routes that other nodes need. The admin pages,
 the metrics, hosted sellers and the channel itself are therefore out of reach, whatever a request claims.

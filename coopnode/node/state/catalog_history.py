@@ -2,7 +2,7 @@
 
 A head with our signature that is not in this history belongs to another *branch*: one that was lost in a rollback, or
 that of a second copy of the node. Revisions are clock readings, so such a head can be older or newer than ours. The
-history is the local half of the three-way merge in `catalog_merge.py`. See protocol/spec/catalog.md, section 3.6.
+history is the local half of the three-way merge in `catalog_merge.py`. See protocol/spec/catalog.md, section 3.4.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The merge is three-way. A record that was edited here since the fork stays; any other takes the branch's value. Stock
 that was only sold here takes the branch's quantity less those sales. The result is queued like any edit, so merging
-needs no key and never replaces the local catalog. See protocol/spec/catalog.md, section 3.6.
+needs no key and never replaces the local catalog. See protocol/spec/catalog.md, section 3.4.
 """
 
 from __future__ import annotations

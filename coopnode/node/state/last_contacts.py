@@ -1,6 +1,6 @@
 """Each member's last contact statement, which outlasts their membership so that open orders can be finished.
 
-A former member's statements leave gossip. See protocol/spec/messaging.md, section 7.1.
+A former member's statements leave gossip. See protocol/spec/messaging.md, section 1.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ A restore, a rollback that nobody noticed and a second copy of the node all leav
 descend from. They are handled alike when a peer shows one: the node switches its number series, asks for lost messages
 and merges that branch (`catalog_history.py`, `catalog_merge.py`). It halts only while another copy is running too.
 
-Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md, section 3.6.
+Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md, section 3.4.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 The key file says which recovery key the operator has asked for. From that alone, the node proposes a `rekey` of its own
 member as soon as it can, and again if a key rotation voids it. Once a block records the change, the node adopts it
 (`keystore.follow_identity`). If the proposal fails, the request ends.
-See protocol/spec/identity.md, section 1.6.
+See protocol/spec/identity.md, section 1.3.
 
 Runs in a write transaction, except for the functions that only look something up.
 """

@@ -2,7 +2,7 @@
 
 A chunk holds all records under one Merkle trie prefix as a deflated `[key, value, key, value, ...]` list ordered by
 SHA-256(key). A delta has the same layout, ordered by key, with nil for deletions. Chunks are untrusted: the caller must
-check the decoded records against the signed root hash. See protocol/spec/catalog.md.
+check the decoded records against the signed root hash. See protocol/spec/core.md §9.5 and catalog.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Each member has two catalogs, called streams: a public and a members-only one. A version is (epoch, rev), where the
 epoch increases when the member changes its key or restores a backup. Fetching the records behind a head is up to the
-caller. See protocol/spec/catalog.md.
+caller. See protocol/spec/core.md §8.2.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Persistent Merkle trie that rehashes only the paths affected by a change.
 
 It stores the digests of records (entries), not the records. Updates return a new trie that shares unchanged subtrees.
-Hashes equal those computed by `trie`, regardless of update order. See protocol/spec/catalog.md.
+Hashes equal those computed by `trie`, regardless of update order. See protocol/spec/core.md §4.1.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The type of a listing record. `records` validates it, and protocol/spec/catalog.md defines the fields."""
+"""The type of a listing record.
+
+`records` validates it, and protocol/spec/core.md §8.1 and catalog.md define the fields.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Merkle inclusion and exclusion proofs for records in a signed catalog (about 1 kB each).
 
 A proof is checked against a head, the catalog's signed version and root hash. It cannot show that a search result is
-complete or that no newer version exists, so callers should report the head's age. See protocol/spec/catalog.md.
+complete or that no newer version exists, so callers should report the head's age. See protocol/spec/core.md §4.2 and
+catalog.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Quotas cover heads (signed catalog versions) and statements (signed messages, such as ballots, that all nodes store).
 Exceeding a quota delays relaying and fetching but never makes data invalid, because nodes may apply different limits at
-a given moment. Buckets only report how long to wait. Times are monotonic milliseconds. See protocol/spec/gossip.md.
+a given moment. Buckets only report how long to wait. Times are monotonic milliseconds. See protocol/spec/catalog.md §4.
 """
 
 from __future__ import annotations

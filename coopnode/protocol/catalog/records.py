@@ -2,7 +2,7 @@
 
 A record is (collection, key, value), such as one listing. The Merkle trie commits to the raw bytes, so an invalid
 record does not invalidate its catalog; it is counted and treated as absent. Unknown collections and fields are
-preserved and ignored for forward compatibility. See protocol/spec/catalog.md.
+preserved and ignored for forward compatibility. See protocol/spec/core.md §8.1 and catalog.md.
 """
 
 from __future__ import annotations

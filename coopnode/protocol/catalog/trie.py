@@ -1,7 +1,7 @@
 """The 16-ary Merkle trie that commits to a set of records.
 
 Functions operate on entries, the sorted 68-byte digests of records. A subtree is a leaf if and only if it has at most
-16 entries, so the root depends only on the content and not on the order of updates. See protocol/spec/catalog.md.
+16 entries, so the root depends only on the content and not on the order of updates. See protocol/spec/core.md §4.1.
 
     entry = SHA-256(key) 32 B || SHA-256(value) 32 B || len(key) + len(value), 4 B big-endian
     leaf  = SHA-256(0x01 || entries)

@@ -1,1 +1,1 @@
-"""Keys, signatures, identities and encryption. See protocol/spec/encoding.md and identity.md."""
+"""Keys, signatures, identities and encryption. See protocol/spec/core.md §2 and §3."""

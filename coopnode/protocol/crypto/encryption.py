@@ -6,7 +6,7 @@ the ephemeral key.
 
 The wrapped key is bound to the co-op, sender, recipient and message ID. That ID is a hash covering the thread and
 sequence number, so ciphertexts cannot be reused elsewhere and relays do not learn the thread. See
-protocol/spec/messaging.md.
+protocol/spec/core.md §10.3.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ matter.
 The log can fork, for example after key theft. The branch signed by the higher-priority key wins: first the offline key
 whose hash the previous statement announced, then the rotation keys that it lists, in order. On a tie, the identity is
 frozen until a finalized block *records* (picks) one statement. The offline recovery key also overrides recorded
-changes, and no rotation key can remove it or use up the epochs. See protocol/spec/identity.md.
+changes, and no rotation key can remove it or use up the epochs. See protocol/spec/core.md §3.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 RFC 8032 leaves edge cases open and libraries differ on them. We first require S < L, y < p for A and R, and that
 neither point has low order; the library then checks the cofactorless equation. Other implementations must apply these
-checks in the same order. See protocol/spec/identity.md.
+checks in the same order. See protocol/spec/core.md §2.3.
 """
 
 from __future__ import annotations

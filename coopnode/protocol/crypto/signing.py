@@ -2,7 +2,7 @@
 
 A signed object is `signature (64 bytes) || body`. The signature covers `"coopnode/<domain>/v1" || 0x00 || co-op ID (32
 bytes) || body`, so it cannot be reused for another object type or co-op. Hashing and verification use the received
-bytes and never re-encode them. See protocol/spec/identity.md.
+bytes and never re-encode them. See protocol/spec/core.md §2.4.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Validation of membership applications, invitations and attestations (that someone meets a membership criterion).
 
-Used for admission both by invitation and by vote. See protocol/spec/consensus.md.
+Used for admission both by invitation and by vote. See protocol/spec/core.md §7.2 and consensus.md.
 """
 
 from __future__ import annotations

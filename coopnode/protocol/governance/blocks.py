@@ -2,7 +2,7 @@
 
 A quorum of tellers' final votes for a block also finalizes its ancestors, so a certificate holds one or more blocks and
 the final votes for the last. Blocks are for members only. Outsiders get their headers, which commit to the actions by
-hash. Validation is in `block_validation`. See protocol/spec/consensus.md.
+hash. Validation is in `block_validation`. See protocol/spec/core.md §5 and consensus.md.
 """
 
 from __future__ import annotations

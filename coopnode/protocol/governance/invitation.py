@@ -2,7 +2,7 @@
 
 The co-op ID is the joining node's trust anchor; everything else is verified against it. Every member sees the signed
 invitation, but only the code has the secret. That is a private key, with which the applicant signs their own member ID,
-so that seeing one application helps nobody to make another. See protocol/spec/identity.md section 3.1.
+so that seeing one application helps nobody to make another. See protocol/spec/core.md §7.1.
 """
 
 from __future__ import annotations

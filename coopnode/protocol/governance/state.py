@@ -2,7 +2,7 @@
 
 The state is immutable and changes only by applying blocks in order. A block's *slot* is the consensus round that
 produced it. Each block commits to the Merkle root of the resulting state, so nodes with the same block have the same
-state and single entries can be proved. See protocol/spec/consensus.md.
+state and single entries can be proved. See protocol/spec/core.md §5.2 and consensus.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 Only the tellers are trusted; a relaying node can serve a stale proof but cannot forge one. A proof leads from the
 genesis to a recent block in steps and may skip blocks. A step is valid if a quorum of the tellers known so far signed
 it. Skipping loses no security, since that quorum could have forked the chain anyway. A proof holds only block
-headers and public entries, never actions. See protocol/spec/consensus.md.
+headers and public entries, never actions. See protocol/spec/core.md §5.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 Each statement has a *slot*, a key derived from its kind, author and subject (unrelated to consensus slots). Only the
 newest statement per slot is kept, so an author can correct one by replacing it. Versions are compared by `epoch`, which
-rises when the author changes keys or restores a backup, and then by `revision`. See protocol/spec/gossip.md.
+rises when the author changes keys or restores a backup, and then by `revision`. See protocol/spec/core.md §3.5 and
+identity.md §2.
 """
 
 from __future__ import annotations

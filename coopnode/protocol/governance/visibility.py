@@ -1,6 +1,6 @@
 """What the public may see of a co-op's decisions. Everything else is for members only.
 
-See protocol/spec/consensus.md, section 17.
+See protocol/spec/core.md §5.6 and consensus.md, section 13.
 """
 
 from __future__ import annotations

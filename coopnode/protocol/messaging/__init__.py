@@ -1,1 +1,1 @@
-"""Encrypted direct messages between members. See protocol/spec/messaging.md."""
+"""Encrypted direct messages between members. See protocol/spec/core.md §10."""

@@ -2,7 +2,7 @@
 
 A relay is a member that holds packets for an offline recipient. Each packet is signed by its sender and names its
 recipient, so relays can enforce quotas. A relay learns only sender, recipient and size. Only the recipient's receipt
-proves delivery; a relay's acknowledgment does not. See protocol/spec/messaging.md.
+proves delivery; a relay's acknowledgment does not. See protocol/spec/core.md §10.3.
 """
 
 from __future__ import annotations

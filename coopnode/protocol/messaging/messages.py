@@ -2,7 +2,7 @@
 
 Within a thread, each author numbers their messages and states how many they have read from each other party. This
 vector clock reveals lost, duplicate and late messages and defines a causal order. Encryption and delivery are handled
-elsewhere. See protocol/spec/messaging.md.
+elsewhere. See protocol/spec/core.md §10.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ class DirectMessage(Struct, frozen=True):
 def make_thread_id(kind: str, starter_id: bytes, responder_id: bytes, subject: bytes) -> bytes:
     """Return the ID of a thread that only the member `starter_id` can start, with messages of one kind and recipient.
 
-    `subject` tells such threads apart. It is random, or derived from what the thread is about. See messaging.md §1.1.
+    `subject` tells such threads apart. It is random, or derived from what the thread is about. See core.md §10.1.
     """
     return _bind_thread_id(hash_thread_subject(subject), kind, starter_id, responder_id)
 

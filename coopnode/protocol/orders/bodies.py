@@ -1,4 +1,4 @@
-"""The types of order events and their parts. protocol/spec/orders.md defines the fields.
+"""The types of order events and their parts. protocol/spec/core.md §11.1 and orders.md define the fields.
 
 `events` validates them and says which are required. An event may have further fields from a later version.
 `int | str` is a number for `decode_decimal`.

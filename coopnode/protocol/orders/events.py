@@ -1,7 +1,8 @@
 """Order event kinds and their schemas.
 
 An event is the body of a direct message of kind `order`. This module checks only its shape; the transition table and
-the reducer check the rest. Unknown fields are allowed for forward compatibility. See protocol/spec/orders.md.
+the reducer check the rest. Unknown fields are allowed for forward compatibility. See protocol/spec/core.md §11.1 and
+orders.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Order state: lines, shipments, invoices and the balance due.
 
 Only the reducer produces new states. Each line tracks quantities from ordered to returned, and everything else is
-derived from them. See protocol/spec/orders.md.
+derived from them. See protocol/spec/core.md §11 and orders.md.
 """
 
 from __future__ import annotations

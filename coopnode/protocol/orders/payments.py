@@ -1,6 +1,6 @@
 """Order rules for choosing a payment method and for recording payments and refunds.
 
-See protocol/spec/orders.md, section 5.
+See protocol/spec/core.md §11.4 and orders.md, section 5.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The reducer is pure and has no clock, so buyer and seller get the same result; when a quote has expired, the seller
 sends a new one. An invalid event raises no error: it stays in the history with its rejection reason and has no effect.
-See protocol/spec/orders.md.
+See protocol/spec/core.md §11.4 and orders.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The order state machine as a transition table.
 
 Each row lists the statuses in which one side may send an event, and the resulting status. An event that no row allows
-has no effect and stays in the history with its rejection reason. See protocol/spec/orders.md.
+has no effect and stays in the history with its rejection reason. See protocol/spec/core.md §11.2 and orders.md.
 """
 
 from __future__ import annotations

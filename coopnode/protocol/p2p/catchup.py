@@ -3,7 +3,7 @@
 We normally ask for everything after a cursor, a position in the order in which the peer stored its items. A cursor
 becomes invalid when the peer's database is restored or rebuilt. The fallback is set reconciliation, whose cost depends
 on the difference between the sets rather than their size. The code is sans-I/O, and the caller validates the received
-items. See protocol/spec/gossip.md.
+items. See protocol/spec/core.md §9.4 and gossip.md.
 """
 
 from __future__ import annotations

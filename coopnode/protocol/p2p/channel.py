@@ -1,4 +1,4 @@
-"""The encrypted channel between two nodes, as sans-I/O code. See protocol/spec/transport.md section 1.
+"""The encrypted channel between two nodes, as sans-I/O code. See protocol/spec/core.md section 6.
 
 A Noise handshake sets up the keys. After that, each message is prefixed with its length and cut into encrypted frames.
 The channel does not know who is at the other end: the service that runs on it signs `handshake_hash` to prove that.

@@ -1,7 +1,7 @@
 """Circuit relay: the URLs and wire messages by which a node behind NAT is reached through another member's node.
 
-See protocol/spec/transport.md, section 4. Message relays, which store direct messages for offline members, are a
-separate mechanism; see protocol/spec/messaging.md.
+See protocol/spec/transport.md, section 3. Message relays, which store direct messages for offline members, are a
+separate mechanism; see protocol/spec/core.md §10.4.
 """
 
 import re

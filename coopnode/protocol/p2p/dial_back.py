@@ -1,6 +1,6 @@
 """Dial-back: a node asks other members to connect to one of its URLs, to learn whether that URL works.
 
-Modeled on libp2p's AutoNAT. See protocol/spec/transport.md section 3.
+Modeled on libp2p's AutoNAT. See protocol/spec/transport.md section 2.
 """
 
 import hashlib

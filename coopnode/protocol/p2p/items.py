@@ -45,6 +45,6 @@ class GossipItem:
 
 
 def can_push_delta(head: SignedHead, delta: DeflatedDelta) -> bool:
-    """Return whether a head has a delta that is small enough to travel with it. See protocol/spec/gossip.md §5.4."""
+    """Return whether a head has a delta that is small enough to travel with it. See protocol/spec/gossip.md §3.4."""
     sent_bytes = sum(len(name) + len(body) for name, body in delta)
     return head.since_rev > 0 and max(head.delta_bytes, sent_bytes) <= MAX_PUSHED_DELTA_BYTES

@@ -1,4 +1,4 @@
-"""Field validators for peer-to-peer wire messages. See protocol/spec/gossip.md."""
+"""Field validators for peer-to-peer wire messages. See protocol/spec/core.md §9.1 and gossip.md."""
 
 from __future__ import annotations
 

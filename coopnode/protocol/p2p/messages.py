@@ -1,7 +1,7 @@
 """Peer-to-peer wire messages and their encoding.
 
 A message is a MessagePack array that starts with its type number. Unlike signed objects it need not be canonical, but
-every field is validated on decoding, by the validator in its annotation. See protocol/spec/gossip.md.
+every field is validated on decoding, by the validator in its annotation. See protocol/spec/core.md §9.1 and gossip.md.
 """
 
 from collections.abc import Callable

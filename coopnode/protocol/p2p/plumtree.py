@@ -75,7 +75,7 @@ class LinkStats(Struct, frozen=True):
 
 
 def hash_neighbors(member_ids: Iterable[bytes]) -> bytes:
-    """Return the hash for a NeighborsMessage, given the IDs of a node and its peers (gossip.md, section 5.5)."""
+    """Return the hash for a NeighborsMessage, given the IDs of a node and its peers (gossip.md, section 3.5)."""
     return hashlib.sha256(b"".join(sorted(set(member_ids)))).digest()
 
 

@@ -11,7 +11,7 @@ As with h11, the caller passes incoming data to `receive`, sends with `send` and
 The session runs on an encrypted channel (see `channel`), whose handshake hash both sides sign.
 
 An invalid or unexpected message closes the session with a reason. Items inside messages are validated by the node. See
-protocol/spec/gossip.md.
+protocol/spec/core.md §9.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Proofs of identity in an HTTP tunnel. See protocol/spec/transport.md section 2.
+"""Proofs of identity in an HTTP tunnel. See protocol/spec/core.md section 6.3.
 
 The encrypted channel does not say who is at its other end. The listener therefore signs the channel's handshake hash
 and sends the signature with its identity log as the first message. Anyone who terminates the channel in between has a

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, replace
 
 from coopnode.protocol import encoding, validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.governance import (
+    admission,
     ballot_timeliness,
     block_validation,
     blocks,
@@ -20,6 +21,7 @@ from coopnode.protocol.governance import (
 )
 from coopnode.protocol.governance.actions.poll_lifecycle import check_countable
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
 from coopnode.protocol.governance.state import CoopState
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
@@ -61,6 +63,23 @@ def op_genesis(inputs: VectorInput) -> VectorOutput:
     founders = [item.member_id.hex() for item in genesis.founders]
     rows = [list(item) for item in _rows(coop_state).items()]
     return {"name": genesis.name, "founders": founders, "rows": rows, "state": coop_state.state_hash.hex()}
+
+
+def op_invitation_proof(inputs: VectorInput) -> VectorOutput:
+    secret = unhex(inputs["secret"])
+    proof = sign_proof(secret, unhex(inputs["coop"]), unhex(inputs["member"]))
+    return {"nonce": compute_nonce(secret).hex(), "proof": proof.hex()}
+
+
+def op_application(inputs: VectorInput) -> VectorOutput:
+    genesis = blocks.verify_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
+    coop_state = replace(state.create_genesis_state(genesis), time_ms=inputs["time_ms"])
+    founders = {founder.member_id: founder for founder in genesis.founders}
+    invitation_data, application_data = encoding.decode(unhex(inputs["data"]), 2**16)
+    applicant, application = admission.verify_application(application_data, coop_state)
+    invitation = admission.check_invitation(invitation_data, application, coop_state, founders.get)
+    admitted = admission.admit_member(coop_state, applicant, application, invitation.member_id)
+    return {"member": applicant.member_id.hex(), "status": admitted.members[applicant.member_id].status}
 
 
 def op_parameter(inputs: VectorInput) -> VectorOutput:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
 from tests.conformance.reference import procedure, secret_polls
 from tests.conformance.reference.effects import enact_poll, get_proposal, has_appeal, pending_expulsions
 from tests.conformance.reference.encoding import (
@@ -494,6 +496,25 @@ def hand_over(before: ReferenceState, callers: set[bytes], signed: list[dict[str
 
 
 # Vector operations
+
+
+def op_invitation_proof(inputs: VectorInput) -> VectorOutput:
+    key = Ed25519PrivateKey.from_private_bytes(sha256(b"coopnode/invitation-key/v1\0" + unhex(inputs["secret"])))
+    public = key.public_key().public_bytes_raw()
+    applicant = sha256(signing_input("invitation-proof", unhex(inputs["coop"]), unhex(inputs["member"])))
+    first = {"v": 1, "kind": "identity", "seq": 0, "prev": None, "epoch": 0}
+    body = encode_canonical({**first, "by": public, "key": public, "rotation": [public], "next": applicant})
+    proof = key.sign(signing_input("identity", bytes(32), body)) + body
+    return {"nonce": sha256(public)[:16].hex(), "proof": proof.hex()}
+
+
+def op_application(inputs: VectorInput) -> VectorOutput:
+    state, _ = parse_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
+    state.time_ms = inputs["time_ms"]
+    invitation, application = decode_canonical(unhex(inputs["data"]), 2**16)
+    apply_admit(state, invitation, application)
+    member = parse_statement(application)["member"]
+    return {"member": member.hex(), "status": state.members[member]["status"]}
 
 
 def op_actions(inputs: VectorInput) -> VectorOutput:

@@ -1,4 +1,4 @@
-"""Reference for records, tries, proofs and heads (protocol/spec/catalog.md)."""
+"""Reference for records, tries, proofs and heads (protocol/spec/core.md §8 and catalog.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reference for the encrypted channel (protocol/spec/transport.md, section 1).
+"""Reference for the encrypted channel (protocol/spec/core.md, section 6).
 
 The Noise pattern NN is written out step by step instead of through the framework's state objects.
 """

@@ -1,4 +1,4 @@
-"""Reference for canonical encoding, field types, keys and signatures (protocol/spec/encoding.md)."""
+"""Reference for canonical encoding, field types, keys and signatures (protocol/spec/core.md §2)."""
 
 from __future__ import annotations
 

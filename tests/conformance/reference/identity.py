@@ -1,4 +1,4 @@
-"""Reference for identities and statements (protocol/spec/identity.md)."""
+"""Reference for identities and statements (protocol/spec/core.md §3 and identity.md)."""
 
 from __future__ import annotations
 

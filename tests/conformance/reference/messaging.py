@@ -1,4 +1,4 @@
-"""Reference for direct messages, envelopes and thread ordering (protocol/spec/messaging.md)."""
+"""Reference for direct messages, envelopes and thread ordering (protocol/spec/core.md §10)."""
 
 from __future__ import annotations
 

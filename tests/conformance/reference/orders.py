@@ -1,4 +1,4 @@
-"""Reference for order events, transitions and totals (protocol/spec/orders.md).
+"""Reference for order events, transitions and totals (protocol/spec/core.md §11 and orders.md).
 
 The `do_<event>` handlers are looked up by name.
 """

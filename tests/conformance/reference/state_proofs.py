@@ -1,4 +1,4 @@
-"""Reference for verifying a state proof given only the co-op ID (protocol/spec/consensus.md)."""
+"""Reference for verifying a state proof given only the co-op ID (protocol/spec/core.md §5)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ PROVED_ROW = tuple_of(
     BYTES, nil_or(BYTES), array_of(0, 64, tuple_of(COUNT, COUNT, array_of(4, 4, binary(32)))), binary(0, 1088)
 )
 HEADER = tuple_of(integer(0, 2**48), integer(1, 2**48), binary(32), integer(0, 2**53), binary(32), binary(32))
-BEFORE = tuple_of(array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES)), array_of(0, 2048, HEADER))
+REDACTED_STATE = array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES))
+BEFORE = tuple_of(REDACTED_STATE, array_of(0, 2048, HEADER))
 STEP = tuple_of(BYTES, array_of(0, MAX_BYTES, PROVED_ROW), nil_or(BEFORE))
 PUBLIC_KINDS = (
     b"tellers",
@@ -116,18 +117,25 @@ class StateProofVerifier:
         self.tellers = tellers
         self.block = block
 
+    def restore_state(self, rows: list[Any]) -> ReferenceState:
+        """Return the public state after the last proved block, given its redacted entries."""
+        if self.block is None:
+            return self.genesis_state.copy()
+        public = {key: item for key, item in rows if key.split(b"/")[0] in PUBLIC_KINDS}
+        entries = [encode_entry(key, item) if key in public else sha256(key) + item for key, item in rows]
+        require(all(len(entry) == 68 for entry in entries), "wrong_state")
+        require(summarize_subtree(entries)[2] == self.block["state"], "wrong_state")
+        state = ReferenceState(self.genesis_state.coop)
+        state.logs = self.genesis_state.logs
+        state.read_rows([[key.hex(), item.hex()] for key, item in public.items()])
+        state.block_id = self.block["id"]
+        state.slot = self.block["slot"]
+        state.time_ms = self.block["time_ms"]
+        return state
+
     def reconvene(self, calls: list[dict[str, Any]], rows: list[Any], headers: list[Any]) -> None:
         """Trust the tellers that the calls appoint, judged by the state after the previous step."""
-        before = self.genesis_state.copy()
-        if self.block is not None:
-            public = {key: item for key, item in rows if key.split(b"/")[0] in PUBLIC_KINDS}
-            entries = [encode_entry(key, item) if key in public else sha256(key) + item for key, item in rows]
-            require(all(len(entry) == 68 for entry in entries), "wrong_state")
-            require(summarize_subtree(entries)[2] == self.block["state"], "wrong_state")
-            before = ReferenceState(self.genesis_state.coop)
-            before.logs = self.genesis_state.logs
-            before.read_rows([[key.hex(), item.hex()] for key, item in public.items()])
-            before.block_id, before.slot, before.time_ms = (self.block[name] for name in ("id", "slot", "time_ms"))
+        before = self.restore_state(rows)
         for header in map(parse_header, headers):
             require(header["parent"] == before.block_id, "wrong_parent")
             before.block_id = header["id"]
@@ -138,17 +146,44 @@ class StateProofVerifier:
         self.epoch, self.tellers = after.teller_epoch, after.tellers()
 
 
-def op_state_proof(inputs: VectorInput) -> VectorOutput:
-    value = decode_canonical(unhex(inputs["data"]), MAX_BYTES)
+def replay_proof(data: bytes, coop: bytes) -> tuple[StateProofVerifier, str]:
+    """Return a verifier that has applied all steps of a state proof, and the co-op's name."""
+    value = decode_canonical(data, MAX_BYTES)
     STATE_PROOF(value)
     _, bundle, log, steps = value
-    state, name = parse_genesis(bundle, unhex(inputs["coop"]))
+    state, name = parse_genesis(bundle, coop)
     state.add_identities(log)
     verifier = StateProofVerifier(state)
-    for data, proved_rows, before in steps:
-        verifier.apply_step(data, proved_rows, before)
-    block = verifier.block or {"slot": 0, "time_ms": state.time_ms}
+    for certificate, proved_rows, before in steps:
+        verifier.apply_step(certificate, proved_rows, before)
+    return verifier, name
+
+
+def op_state_proof(inputs: VectorInput) -> VectorOutput:
+    verifier, name = replay_proof(unhex(inputs["data"]), unhex(inputs["coop"]))
+    block = verifier.block or {"slot": 0, "time_ms": verifier.genesis_state.time_ms}
     proved_rows = [
         [key.hex(), None if item is None else item.hex()] for key, item in sorted(verifier.proved_rows.items())
     ]
     return {"name": name, "slot": block["slot"], "time_ms": block["time_ms"], "lines": proved_rows}
+
+
+def op_roster_proof(inputs: VectorInput) -> VectorOutput:
+    value = decode_canonical(unhex(inputs["data"]), 4 * MAX_BYTES)
+    tuple_of(BYTES, REDACTED_STATE, array_of(0, MAX_BYTES, SIGNED))(value)
+    proof, rows, log = value
+    verifier, _ = replay_proof(proof, unhex(inputs["coop"]))
+    state = verifier.restore_state(rows)
+    state.logs = {}
+    state.add_identities(log)
+    members = []
+    for member, entry in sorted(state.members.items()):
+        require(entry["identity"] in state.logs.get(member, {}), "unknown_author")
+        members.append([member.hex(), entry["status"], state.identity(member).log[-1]["key"].hex()])
+    tellers = verifier.tellers if verifier.block is None else decode_canonical(dict(rows)[b"tellers"], MAX_BYTES)[1]
+    return {
+        "slot": state.slot,
+        "block": state.block_id.hex(),
+        "tellers": [teller.hex() for teller in tellers],
+        "members": members,
+    }

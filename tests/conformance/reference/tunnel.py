@@ -1,4 +1,4 @@
-"""Reference for the proofs in an HTTP tunnel (protocol/spec/transport.md, section 2, and backups.md, section 5)."""
+"""Reference for the proofs in an HTTP tunnel (protocol/spec/core.md, section 6.3, and backups.md, section 5)."""
 
 from __future__ import annotations
 

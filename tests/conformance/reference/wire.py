@@ -1,4 +1,7 @@
-"""Reference for wire messages, the handshake, set reconciliation and invitations (protocol/spec/gossip.md)."""
+"""Reference for wire messages, the handshake, set reconciliation and invitations.
+
+See protocol/spec/core.md §9 and gossip.md.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Vectors for tries, chunks, deltas, trie sync, proofs and heads (protocol/spec/catalog.md)."""
+"""Vectors for tries, chunks, deltas, trie sync, proofs and heads (protocol/spec/core.md §8 and catalog.md)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Vectors for genesis, finality certificates, reconvening and policy parameters.
 
-See protocol/spec/consensus.md.
+See protocol/spec/core.md §5 and consensus.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Vectors for the encrypted channel. The peer's frames are made with the reference implementation.
 
-See protocol/spec/transport.md.
+See protocol/spec/core.md §6.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Vectors for direct messages, encryption, envelopes and thread order (protocol/spec/messaging.md)."""
+"""Vectors for direct messages, encryption, envelopes and thread order (protocol/spec/core.md §10)."""
 
 from __future__ import annotations
 

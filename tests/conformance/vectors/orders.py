@@ -1,4 +1,4 @@
-"""Vectors for order events, order state and totals (protocol/spec/orders.md).
+"""Vectors for order events, order state and totals (protocol/spec/core.md §11 and orders.md).
 
 Many vectors start with the same messages, so each message is stored once, named after its event.
 """

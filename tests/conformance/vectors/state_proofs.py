@@ -1,6 +1,6 @@
 """Vectors for valid and forged state proofs, verified from the co-op ID alone.
 
-See protocol/spec/consensus.md.
+See protocol/spec/core.md §5.
 """
 
 from __future__ import annotations
@@ -64,6 +64,13 @@ class ProvableChain:
                 "application": self.coop.sign_statement("application", name, application),
             }
         )
+
+    def open_poll(self) -> ProvableChain:
+        """Add a block that opens a poll, whose state entry is for members only."""
+        motion = {"title": "Motion", "text": "", "method": "yes_no", "options": [], "seats": 1, "window_ms": 0}
+        motion |= {"hidden": False, "review_ms": 0, "effect": {"kind": "resolve"}, "salt": make_bytes("salt", 16)}
+        proposal = self.coop.sign_statement("proposal", self.coop.names[0], motion)
+        return self.add_block({"kind": "open", "proposal": proposal, "seconds": []})
 
     def make_step(
         self, number: int, *keys: bytes, signers: Iterable[str] = (), with_tellers: bool = False
@@ -181,10 +188,7 @@ def build_state_proof_vectors() -> list[Vector]:
 
 def _build_reconvene_vectors() -> Iterator[Vector]:
     """Three of four members continue from a block that was never finalized, while the state has a private entry."""
-    chain = ProvableChain("anna", "bert", "cleo", "dora").admit("emil")
-    motion = {"title": "Motion", "text": "", "method": "yes_no", "options": [], "seats": 1, "window_ms": 0}
-    motion |= {"hidden": False, "review_ms": 0, "effect": {"kind": "resolve"}, "salt": make_bytes("salt", 16)}
-    chain.add_block({"kind": "open", "proposal": chain.coop.sign_statement("proposal", "anna", motion), "seconds": []})
+    chain = ProvableChain("anna", "bert", "cleo", "dora").admit("emil").open_poll()
     before = chain.states[-1]
     named = chain.builder.add_block().state
     group = reconvene.hash_group(named.block_id, map(make_member_id, ("anna", "bert", "dora")))

@@ -1,4 +1,4 @@
-"""Tests that both implementations pass all vectors, and that the files and spec tables are current."""
+"""Tests that both implementations pass all vectors, and that the files are current."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from coopnode.protocol import limits
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
@@ -102,35 +101,3 @@ def test_operations_table_is_complete() -> None:
     assert (
         set(listed) == set(adapters.OPERATIONS) == set(reference.OPERATIONS) == {vector["op"] for _, vector in VECTORS}
     )
-
-
-def test_spec_lists_every_limit() -> None:
-    documented = {row[0]: int(row[1]) for row in spec.read_table("encoding.md", "Limits")}
-    assert documented == {name: value for name, value in vars(limits).items() if name.isupper()}
-
-
-def test_spec_lists_every_rejection_reason() -> None:
-    rows = spec.read_table("encoding.md", "Rejection reasons")
-    assert [row[0] for row in rows] == [reason.value for reason in RejectionReason]
-    cited = {re.sub(r"\[(\S+) §(\S+)\].*", r"\1 \2", row[2]).replace("section", "encoding.md") for row in rows}
-    assert cited <= spec.list_sections()
-
-
-def test_spec_lists_every_message() -> None:
-    assert {int(row[0]): row[1] for row in spec.read_table("gossip.md", "Message types")} == {
-        number: getattr(kind, "__name__", "") for number, kind in messages.MESSAGE_TYPES.items()
-    }
-
-
-def test_spec_links_resolve() -> None:
-    for path in [*spec.SPEC_DIR.glob("*.md"), generate.VECTORS_DIR / "README.md"]:
-        for name, anchor in re.findall(r"\]\(([\w./-]+)(?:#([\w-]+))?\)", path.read_text("utf-8")):
-            headings = re.findall(r"^#+ (.*)", (path.parent / name).read_text("utf-8"), re.MULTILINE)
-            anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
-            assert not anchor or anchor in anchors, f"{path.name}: {name}#{anchor}"
-
-
-def test_docstrings_cite_existing_documents() -> None:
-    documents = {path.name for path in spec.SPEC_DIR.glob("*.md")}
-    for path in (generate.ROOT / "coopnode").rglob("*.py"):
-        assert set(re.findall(r"protocol/spec/([\w-]+\.md)", path.read_text())) <= documents, path

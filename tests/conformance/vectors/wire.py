@@ -1,6 +1,6 @@
 """Vectors for wire messages, set reconciliation, handshakes and invitation strings.
 
-See protocol/spec/gossip.md.
+See protocol/spec/core.md §9 and gossip.md.
 """
 
 from __future__ import annotations

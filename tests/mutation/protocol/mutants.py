@@ -39,7 +39,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/plumtree.py",
         (
             "echo items to their sender",
-            "gossip 5",
+            "gossip 3",
             "if connection in holders or should_defer:",
             "if should_defer:",
             REQUIRED,
@@ -47,7 +47,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ignore prune messages",
-            "gossip 5",
+            "gossip 3",
             "if isinstance(message, PruneMessage):\n            self._make_lazy(link_state, now_ms)",
             "if isinstance(message, PruneMessage):\n            pass",
             REQUIRED,
@@ -55,7 +55,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never send prune messages",
-            "gossip 5",
+            "gossip 3",
             "        link_state.prune_pending = True\n",
             "        pass\n",
             REQUIRED,
@@ -63,7 +63,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ignore graft requests",
-            "gossip 5",
+            "gossip 3",
             "link_state.enqueue_item(item, force_eager=True)",
             "pass",
             REQUIRED,
@@ -71,7 +71,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "stay lazy after a graft",
-            "gossip 5",
+            "gossip 3",
             "            link_state.eager = True\n            link_state.prune_pending = False\n",
             "            pass\n",
             REQUIRED,
@@ -79,7 +79,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "push own items to eager peers only",
-            "gossip 5",
+            "gossip 3",
             "if sender is None or link_state.eager:",
             "if link_state.eager:",
             REQUIRED,
@@ -87,16 +87,16 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip announcements to lazy peers",
-            "gossip 5",
+            "gossip 3",
             "            else:\n                self._announce(link_state, short_id, now_ms)\n        if should_defer:",
             "            else:\n                pass\n        if should_defer:",
             REQUIRED,
             "violations",
         ),
-        ("forget announcers", "gossip 5", "missing.announcers.append(connection)", "pass", REQUIRED, "random"),
+        ("forget announcers", "gossip 3", "missing.announcers.append(connection)", "pass", REQUIRED, "random"),
         (
             "request items already seen",
-            "gossip 5",
+            "gossip 3",
             "if short_id in self._seen:\n            # Credit the peer",
             "if False:\n            # Credit the peer",
             REQUIRED,
@@ -104,7 +104,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never flush announcements",
-            "gossip 5",
+            "gossip 3",
             "to_wake.update(\n"
             "                (connection, None) for connection, link_state in self._links.items() if "
             "link_state.announcements\n"
@@ -113,10 +113,10 @@ MUTANTS: tuple[Mutant, ...] = (
             REQUIRED,
             "violations",
         ),
-        ("retry grafts forever", "gossip 5", "missing.attempts >= MAX_GRAFTS", "False", REQUIRED, "violations"),
+        ("retry grafts forever", "gossip 3", "missing.attempts >= MAX_GRAFTS", "False", REQUIRED, "violations"),
         (
             "never retry grafts",
-            "gossip 5",
+            "gossip 3",
             "self._schedule_graft(missing, short_id, now_ms + GRAFT_RETRY_MS)",
             "pass",
             REQUIRED,
@@ -124,7 +124,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "serve superseded items",
-            "gossip 5",
+            "gossip 3",
             "            self._recent[superseded_id] = item\n",
             "            pass\n",
             OPTIONAL,
@@ -132,7 +132,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "forward deferred items immediately",
-            "gossip 5",
+            "gossip 3",
             "should_defer = is_early or (sender is not None and not pushed)",
             "should_defer = False",
             OPTIONAL,
@@ -140,7 +140,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never forward deferred items",
-            "gossip 5",
+            "gossip 3",
             "if other not in deferred.holders:",
             "if False:",
             OPTIONAL,
@@ -148,7 +148,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep deferring after an eager delivery",
-            "gossip 5",
+            "gossip 3",
             "if link_state.eager and short_id in self._deferred:",
             "if False:",
             OPTIONAL,
@@ -156,7 +156,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep useful links lazy",
-            "gossip 5",
+            "gossip 3",
             "source.eager = True\n                source.prune_pending = False",
             "pass",
             OPTIONAL,
@@ -164,7 +164,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never suspect a silent eager link",
-            "gossip 5",
+            "gossip 3",
             "            link_state.suspect = True\n",
             "            return\n",
             OPTIONAL,
@@ -175,7 +175,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/plumtree_link.py",
         (
             "queue every version of a stream",
-            "gossip 5",
+            "gossip 3",
             "self.queue[item.kind, item.slot] = (item, force_eager)",
             "self.queue[item.kind, item.item_id] = (item, force_eager)",
             REQUIRED,
@@ -183,7 +183,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep the older queued version",
-            "gossip 5",
+            "gossip 3",
             "self.queue[item.kind, item.slot] = (item, force_eager)",
             "self.queue.setdefault((item.kind, item.slot), (item, force_eager))",
             REQUIRED,
@@ -191,7 +191,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip the repair graft",
-            "gossip 5",
+            "gossip 3",
             "self.graft_pending = True",
             "self.graft_pending = False",
             REQUIRED,
@@ -199,7 +199,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "stay eager after a prune",
-            "gossip 5",
+            "gossip 3",
             "self.eager = False\n        self.score = 0",
             "self.score = 0",
             REQUIRED,
@@ -207,7 +207,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "demote own items after a prune",
-            "gossip 5",
+            "gossip 3",
             "slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]",
             "slots = list(self.queue)",
             OPTIONAL,
@@ -218,7 +218,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/crypto/noise.py",
         (
             "reuse one nonce for all frames",
-            "transport 1.3",
+            "core 6.2",
             'return bytes(4) + self.counter.to_bytes(8, "little")',
             "return bytes(12)",
             REQUIRED,
@@ -229,7 +229,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/session.py",
         (
             "accept any handshake proof",
-            "gossip 2",
+            "core 9.2",
             "self._backend.verify(SignedObject(proof.signature, body), HANDSHAKE_DOMAIN, "
             "self._local.coop_id, current.key)",
             "pass",
@@ -238,7 +238,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept peers of another co-op",
-            "gossip 2",
+            "core 9.2",
             "if hello.coop_id != self._local.coop_id:",
             "if False:",
             REQUIRED,
@@ -246,7 +246,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept a connection to self",
-            "gossip 2",
+            "core 9.2",
             "if hello.instance == self._local.instance:",
             "if False:",
             REQUIRED,
@@ -254,7 +254,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept any protocol version",
-            "gossip 2",
+            "core 9.2",
             "if hello.version != SESSION_VERSION:",
             "if False:",
             OPTIONAL,
@@ -262,7 +262,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "remove the channel binding",
-            "transport 1.5",
+            "core 6.1",
             "self._handshake_hash = handshake_hash",
             "self._handshake_hash = bytes(32)",
             REQUIRED,
@@ -270,7 +270,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "omit the signer role from the handshake",
-            "gossip 2",
+            "core 9.2",
             "signer = SessionRole.DIALER if is_local_signer == is_dialer else SessionRole.LISTENER",
             "signer = SessionRole.DIALER",
             REQUIRED,
@@ -278,7 +278,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept messages before the handshake",
-            "gossip 3",
+            "core 9.2",
             "if not isinstance(message, ALLOWED_MESSAGES[self.state]):",
             "if False:",
             REQUIRED,
@@ -286,7 +286,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept unsolicited responses",
-            "gossip 3",
+            "core 9.3",
             'raise ProtocolError(RejectionReason.UNSOLICITED, "received an unsolicited response")',
             "return []",
             REQUIRED,
@@ -294,7 +294,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept responses of the wrong type",
-            "gossip 3",
+            "core 9.3",
             "if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):",
             "if request_type is None:",
             REQUIRED,
@@ -302,7 +302,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not record peer activity",
-            "gossip 3",
+            "core 9.3",
             "        self._last_received_ms = now_ms\n        self.is_unresponsive",
             "        self.is_unresponsive",
             REQUIRED,
@@ -310,7 +310,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not answer pings",
-            "gossip 3",
+            "core 9.3",
             "self._write(messages.PongMessage(message.nonce))",
             "pass",
             REQUIRED,
@@ -318,7 +318,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not report unresponsive peers",
-            "gossip 5",
+            "gossip 3",
             "events.append(PeerUnresponsive())",
             "pass",
             REQUIRED,
@@ -326,7 +326,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never close dead sessions",
-            "gossip 3",
+            "core 9.3",
             "if now_ms >= self._last_received_ms + self.timeout_ms:",
             "if False:",
             REQUIRED,
@@ -334,7 +334,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never time out handshakes",
-            "gossip 2",
+            "core 9.3",
             "if now_ms >= self._deadline_ms:",
             "if False:",
             REQUIRED,
@@ -342,7 +342,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ping active connections",
-            "gossip 5",
+            "gossip 3",
             "return max(self._last_received_ms, self._last_ping_ms) + min(",
             "return self._last_ping_ms + min(",
             OPTIONAL,
@@ -350,7 +350,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ping idle connections at the full rate",
-            "gossip 5",
+            "gossip 3",
             "is_idle = self._last_received_ms - self._last_activity_ms >= IDLE_AFTER_MS",
             "is_idle = False",
             OPTIONAL,
@@ -358,7 +358,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never time out requests",
-            "gossip 3",
+            "core 9.3",
             "expired = [request for request, deadline in self._in_flight.values() if now_ms >= deadline]",
             "expired = []",
             REQUIRED,
@@ -366,7 +366,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not limit requests in flight",
-            "gossip 3",
+            "core 9.3",
             "while self._queued_requests and len(self._in_flight) < MAX_REQUESTS_IN_FLIGHT:",
             "while self._queued_requests:",
             OPTIONAL,
@@ -374,7 +374,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "treat late responses as violations",
-            "gossip 3",
+            "core 9.3",
             "self._timed_out[request.request] = type(request)",
             "pass",
             OPTIONAL,
@@ -385,7 +385,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/messages.py",
         (
             "skip message validation",
-            "gossip 3",
+            "core 9.1",
             "    validation.check_row(row[1:], checks)\n",
             "",
             OPTIONAL,
@@ -393,7 +393,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept oversized messages",
-            "gossip 3",
+            "core 9.1",
             "if len(data) > limits.MAX_MESSAGE_BYTES:",
             "if False:",
             OPTIONAL,
@@ -404,7 +404,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/catchup.py",
         (
             "stop catch-up after one response",
-            "gossip 6",
+            "gossip 4",
             "if not response.has_more:",
             "if True:",
             REQUIRED,
@@ -412,7 +412,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not save the catch-up cursor",
-            "gossip 6",
+            "gossip 4",
             "self.checkpoint = (response.store_nonce, response.cursor)",
             "pass",
             REQUIRED,
@@ -420,7 +420,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "withhold local-only items",
-            "gossip 6",
+            "gossip 4",
             "self.local_only_ids.extend(difference.local_only)",
             "pass",
             OPTIONAL,
@@ -428,7 +428,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never use set reconciliation",
-            "gossip 6",
+            "gossip 4",
             "is_stale = checkpoint is None or checkpoint[0] != peer_nonce or arrived_count > RECON_AFTER_ITEMS",
             "is_stale = False",
             REQUIRED,
@@ -436,7 +436,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep the old cursor after reconciliation",
-            "gossip 6",
+            "gossip 4",
             "self.checkpoint = self._first_checkpoint\n                self._phase = _Phase.DONE",
             "self._phase = _Phase.DONE",
             REQUIRED,
@@ -444,7 +444,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept unrequested items",
-            "gossip 6",
+            "gossip 4",
             "if not received_ids <= set(requested_ids):",
             "if False:",
             OPTIONAL,
@@ -452,7 +452,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not fetch missing items",
-            "gossip 6",
+            "gossip 4",
             "self._missing_ids.update(dict.fromkeys(difference.remote_only))",
             "pass",
             REQUIRED,
@@ -463,7 +463,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/reconciliation.py",
         (
             "omit items that the peer lacks",
-            "gossip 6",
+            "gossip 4",
             "have = set(local_keys).difference(remote)",
             "have = set()",
             REQUIRED,
@@ -471,7 +471,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "omit items that are needed",
-            "gossip 6",
+            "gossip 4",
             "need = set(remote).difference(local_keys)",
             "need = set()",
             OPTIONAL,
@@ -479,7 +479,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "treat all fingerprints as equal",
-            "gossip 6",
+            "gossip 4",
             "elif payload != self._id_set.fingerprint(local_keys):",
             "elif False:",
             REQUIRED,
@@ -487,7 +487,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "split ranges forever",
-            "gossip 6",
+            "gossip 4",
             "if len(local_keys) <= MAX_RECON_LIST_ITEMS:",
             "if False:",
             OPTIONAL,
@@ -498,7 +498,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/catalog/head.py",
         (
             "accept an older head",
-            "catalog 3.4",
+            "core 8.2",
             "if current is None or new.version > current.version:",
             "if current is None or new.version != current.version:",
             REQUIRED,
@@ -506,7 +506,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept a future head",
-            "catalog 3.5",
+            "core 8.2",
             "if ahead_ms > limits.MAX_CLOCK_SKEW_MS:",
             "if False:",
             REQUIRED,
@@ -514,7 +514,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ignore head equivocation",
-            "catalog 3.4",
+            "catalog 3.3",
             "if new.version == current.version and new.head_id != current.head_id:",
             "if False:",
             REQUIRED,
@@ -522,7 +522,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "derive revisions from the clock alone",
-            "catalog 3.1",
+            "core 8.2",
             "return StreamVersion(current.epoch, max(now_us, current.rev + 1))",
             "return StreamVersion(current.epoch, now_us)",
             REQUIRED,
@@ -533,7 +533,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/crypto/identity.py",
         (
             "accept epochs before the first key",
-            "identity 1.4",
+            "core 3.4",
             "if index < 0:",
             "if index < -1:",
             REQUIRED,
@@ -541,7 +541,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip member signature verification",
-            "catalog 3.2",
+            "core 8.2",
             "signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "self.get_key_for_epoch(epoch)",
             REQUIRED,
@@ -549,7 +549,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "use the newest key for all epochs",
-            "identity 1.4",
+            "core 3.4",
             "return self.log[index].key",
             "return self.log[-1].key",
             REQUIRED,
@@ -557,7 +557,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept signatures of a frozen identity",
-            "identity 1.3",
+            "core 3.3",
             "if self.is_frozen and epoch > self.current.epoch:",
             "if False:",
             REQUIRED,
@@ -565,7 +565,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "let a new key start an old epoch",
-            "identity 1.4",
+            "core 3.4",
             "if statement.epoch <= previous.epoch:",
             "if False:",
             REQUIRED,
@@ -573,7 +573,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "let any key change an identity",
-            "identity 1.2",
+            "core 3.2",
             "raise ProtocolError(\n"
             '        RejectionReason.NEEDS_VOTE, "the signing key is not authorized to change this '
             'identity unless approved by vote"\n'
@@ -584,7 +584,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip identity statement verification",
-            "identity 1.1",
+            "core 3.1",
             'signing.verify_object(signed, IDENTITY_DOMAIN, NO_COOP, value["by"])',
             "pass",
             REQUIRED,
@@ -592,7 +592,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "resolve equal-rank forks by ID",
-            "identity 1.3",
+            "core 3.3",
             "is_tie = len(successors) > 1 and successors[0][0] == successors[1][0]",
             "is_tie = False",
             REQUIRED,
@@ -603,7 +603,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/crypto/signing.py",
         (
             "omit the co-op ID from signatures",
-            "encoding 3.3",
+            "core 2.4",
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + body',
             REQUIRED,
@@ -611,7 +611,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "omit the domain from signatures",
-            "encoding 3.3",
+            "core 2.4",
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
             'return b"coopnode//v1\\0" + coop_id + body',
             REQUIRED,
@@ -622,7 +622,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/governance/statements.py",
         (
             "accept an older statement",
-            "identity 2.3",
+            "core 3.6",
             "if current is None or new.order > current.order:",
             "if current is None or new.order != current.order:",
             REQUIRED,
@@ -630,7 +630,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip statement verification",
-            "identity 2.1",
+            "core 3.5",
             "identity.verify(statement.signed, statement.kind, coop_id, statement.epoch)",
             "pass",
             REQUIRED,
@@ -638,7 +638,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "ignore statement equivocation",
-            "identity 2.3",
+            "identity 2.2",
             "if new.order == current.order and new.statement_id != current.statement_id:",
             "if False:",
             REQUIRED,
@@ -649,7 +649,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/misbehavior.py",
         (
             "excuse all forgeries",
-            "gossip 8",
+            "gossip 6",
             "return PeerVerdict.PROVED if has_peer_log or is_first_key_epoch else PeerVerdict.SUSPECT",
             "return PeerVerdict.EXCUSED",
             REQUIRED,
@@ -660,7 +660,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/protocol/p2p/overlay.py",
         (
             "open no outbound connections",
-            "gossip 5",
+            "gossip 3",
             "missing_outbound = MIN_OUTBOUND_CONNECTIONS - sum(connection.is_outbound for connection in alive)",
             "missing_outbound = 0",
             REQUIRED,
@@ -668,7 +668,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "count unresponsive connections",
-            "gossip 5",
+            "gossip 3",
             "alive = [connection for connection in existing if not connection.is_unresponsive]",
             "alive = existing",
             OPTIONAL,
@@ -676,7 +676,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not limit inbound connections",
-            "gossip 5",
+            "gossip 3",
             "return is_full_mesh(member_count) or connection_count < MAX_PEER_CONNECTIONS",
             "return True",
             REQUIRED,
@@ -684,7 +684,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never use a full mesh",
-            "gossip 5",
+            "gossip 3",
             "return member_count <= FULL_MESH_MEMBERS",
             "return False",
             REQUIRED,
@@ -695,7 +695,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/node/state/ingest/pipeline.py",
         (
             "skip head verification on ingest",
-            "catalog 3.2",
+            "core 8.2",
             "self._head_functions.verify_head(head, coop.coop_id, identity)",
             "pass",
             REQUIRED,
@@ -703,7 +703,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "skip the timestamp check on ingest",
-            "catalog 3.5",
+            "core 8.2",
             "catalog_head.check_not_future(head, self._now_ms())",
             "pass",
             REQUIRED,
@@ -711,7 +711,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "discard equivocation evidence",
-            "catalog 3.4",
+            "catalog 3.3",
             "tx.gossip_items.add_evidence(slot, (current, other), self._now_ms())",
             "pass",
             REQUIRED,
@@ -719,7 +719,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "accept a third conflicting item",
-            "catalog 3.4",
+            "catalog 3.3",
             "if other not in conflicting[:2]:",
             "if False:",
             REQUIRED,
@@ -727,7 +727,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep the first two conflicting items",
-            "catalog 3.4",
+            "catalog 3.3",
             "conflicting = signing.rank_conflicting([current, other, evidence or current])",
             "conflicting = [current, *([evidence] if evidence is not None else []), other]",
             REQUIRED,
@@ -735,7 +735,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep superseded evidence",
-            "catalog 3.4",
+            "catalog 3.3",
             "            tx.gossip_items.delete(get_object_id(other))\n",
             "            pass\n",
             OPTIONAL,
@@ -743,7 +743,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "never retry deferred items",
-            "identity 2.4",
+            "identity 2.3",
             "deferred = list(self._deferred.items())",
             "deferred = []",
             REQUIRED,
@@ -751,7 +751,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not limit deferred items",
-            "identity 2.4",
+            "identity 2.3",
             "if len(self._deferred) > MAX_DEFERRED_ITEMS:",
             "if False:",
             REQUIRED,
@@ -759,7 +759,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "do not return the newer head to its author",
-            "catalog 3.6",
+            "catalog 3.4",
             "return tx.gossip_items.get_by_slot(kind, get_head_slot(self._head_functions.decode_head(data)))",
             "return None",
             OPTIONAL,
@@ -767,7 +767,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "keep items of a revoked key",
-            "identity 1.3",
+            "core 3.3",
             "self.reverify_member(tx, member_id)",
             "pass",
             OPTIONAL,
@@ -778,7 +778,7 @@ MUTANTS: tuple[Mutant, ...] = (
         "coopnode/node/p2p/request_handlers.py",
         (
             "advance the cursor too far",
-            "gossip 6",
+            "gossip 4",
             "cursor = items[count - 1].seq if",
             "cursor = items[count - 1].seq + 1 if",
             REQUIRED,
@@ -786,7 +786,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "trust a cursor of another database",
-            "gossip 6",
+            "gossip 4",
             "cursor = min(request.cursor, latest_seq) if request.store_nonce == nonce else 0",
             "cursor = min(request.cursor, latest_seq)",
             REQUIRED,
@@ -794,7 +794,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "always report no new items",
-            "gossip 6",
+            "gossip 4",
             "if request.frontier == tx.gossip_items.get_frontier():",
             "if request.cursor:",
             REQUIRED,
@@ -802,7 +802,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
         (
             "always report no more items",
-            "gossip 6",
+            "gossip 4",
             "has_more = count < len(items) or len(items) == MAX_ITEMS",
             "has_more = False",
             REQUIRED,

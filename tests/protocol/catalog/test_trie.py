@@ -1,4 +1,4 @@
-"""The Merkle trie, checked against a reference written from protocol/spec/catalog.md."""
+"""The Merkle trie, checked against a reference written from protocol/spec/core.md §4.1."""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from coopnode.protocol.catalog import quota
@@ -17,6 +19,9 @@ pytestmark = pytest.mark.quick
 def test_parameters_match_specification() -> None:
     documented = {row[0]: row[1:] for row in spec.read_table("consensus.md", "Policy parameters")}
     assert documented.pop("quota_...") == ["", "[catalog.md](catalog.md)", "", "number", "quotas"]
+    for name, default, bounds in re.findall(r"`(\w+)` \| (\d+) \| (.*) \|", spec.read_section("core.md", "State")):
+        assert documented[name][:2] == ["core", "core"]
+        documented[name][:2] = [default, bounds]
     for name, (default, bounds, step, decision, meaning) in documented.items():
         parameter = PARAMETERS[name]
         assert default == str(parameter.default), name

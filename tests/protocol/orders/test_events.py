@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -263,13 +262,14 @@ def test_customer_details_are_all_optional() -> None:
 
 
 def test_spec_lists_every_event_and_field() -> None:
-    section = spec.read_section("orders.md", "Events")
-    documented: dict[str, dict[str, bool]] = {}
-    for row in re.findall(r"^\| .*\|$", section, re.MULTILINE)[1:]:
-        event, field = (cell.strip() for cell in row.split("|")[1:3])
-        fields = documented.setdefault(event.strip("`") or list(documented)[-1], {})
-        if field:
-            fields[field.split("`")[1]] = field.endswith("*")
+    documented = spec.read_core_fields("Events")
+    name = ""
+    for first_cell, field_cell, *_ in spec.read_table("orders.md", "Events"):
+        name = first_cell or name
+        fields = documented.setdefault(name, {})
+        if field := field_cell.strip("` *"):
+            assert field not in fields, f"{name} defines {field} twice"
+            fields[field] = field_cell.endswith("*")
     implemented = {
         event.value: {**dict.fromkeys(required, False), **dict.fromkeys(optional, True)}
         for event, (required, optional) in EVENT_SCHEMAS.items()

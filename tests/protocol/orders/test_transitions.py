@@ -41,16 +41,24 @@ def test_order_starts_with_buyers_quote_request() -> None:
 
 
 def test_transition_table_matches_spec() -> None:
-    section = spec.read_section("orders.md", "State transitions")
-    rows = [[cell.strip() for cell in row.split("|")[1:-1]] for row in section.splitlines() if row.startswith("| ")]
+    section = spec.read_section("core.md", "State transitions")
+    groups = {
+        name.lower(): re.findall(r"`(\w+)`", statuses)
+        for name, statuses in re.findall(r"\*(\w+)\* (?:stands )?for ([^;.]+)", section)
+    }
+    documented = []
+    for document in ("core.md", "orders.md"):
+        for events, allowed, target in spec.read_table(document, "State transitions"):
+            statuses = {status for word in re.findall(r"\w+", allowed) for status in groups.get(word, [word])}
+            documented += [(side, event, statuses, target) for side, event in re.findall(r"(\w+) `(\w+)", events)]
     target_labels = {StatusRule.UNCHANGED: "unchanged", StatusRule.FROM_QUANTITIES: "derived"}
-    assert rows[1:] == [
-        [
+    assert sorted(documented) == sorted(
+        (
             side.value,
-            f"`{event.value}`",
-            ", ".join(f"`{status}`" for status in OrderStatus if status in transition.allowed),
-            target_labels[transition.target] if isinstance(transition.target, StatusRule) else f"`{transition.target}`",
-        ]
+            event.value,
+            {status.value for status in transition.allowed},
+            target_labels[transition.target] if isinstance(transition.target, StatusRule) else transition.target.value,
+        )
         for (side, event), transition in TRANSITIONS.items()
-    ]
+    )
     assert re.search(r"`invalid_transition`", section)

@@ -1,6 +1,6 @@
 """Item-level protocol violations: invalid heads, statements and identity statements.
 
-The rules are in protocol/spec/identity.md, catalog.md and gossip.md. The `harness` module runs the checks.
+The rules are in protocol/spec/core.md, identity.md, catalog.md and gossip.md. The `harness` module runs the checks.
 """
 
 from __future__ import annotations

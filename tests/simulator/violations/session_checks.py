@@ -1,6 +1,6 @@
 """Session-level protocol violations: handshake, message order, requests, pings and Plumtree.
 
-Each check attacks one rule of protocol/spec/gossip.md. The `harness` module runs them.
+Each check attacks one rule of protocol/spec/core.md §9. The `harness` module runs them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-// The light client's view of the co-op's chain: genesis, blocks and finality certificates. Spec section 10.
+// The light client's view of the co-op's chain: genesis, blocks and finality certificates. See core.md §5.
 //
 // A proof holds only block headers. The actions are for members, and a quorum of tellers has checked them.
 

@@ -1,6 +1,6 @@
 // Byte helpers and the protocol error type.
 //
-// All input is untrusted. A rule violation throws ProtocolError with a reason code from spec section 12; any other
+// All input is untrusted. A rule violation throws ProtocolError with a reason code from registry.md §3; any other
 // exception is a bug in the verifier.
 
 /** Input that violates the specification. `reason` is the reason code. */

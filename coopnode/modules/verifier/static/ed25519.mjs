@@ -1,6 +1,6 @@
 // Ed25519 verification with BigInt (RFC 8032), for pages without WebCrypto, such as those served over plain HTTP.
 //
-// Not constant-time, which is safe because it handles no secrets. Implements rules 7 and 8 of spec section 3.1; the
+// Not constant-time, which is safe because it handles no secrets. Implements rule 3 of core.md §2.3; the
 // caller must check the earlier rules.
 
 import { bytesEqual, concatBytes, fromLittleEndian } from "./bytes.mjs";

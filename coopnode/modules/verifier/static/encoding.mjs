@@ -1,4 +1,4 @@
-// Canonical MessagePack: every value has exactly one encoding. Spec section 2.
+// Canonical MessagePack: every value has exactly one encoding. See core.md §2.1.
 //
 // Non-canonical input is rejected. Integers decode to Number when safe and to BigInt otherwise, so equal values are
 // always `===`. Maps decode to Map, binary data to Uint8Array.

@@ -1,4 +1,4 @@
-// Heads (signed catalog summaries) and records bundled with their proofs. Spec sections 8 and 7.7.
+// Heads (signed catalog summaries) and records bundled with their proofs. See core.md §8.2 and catalog.md §2.3.
 
 import { bytesEqual, compareBytes, ensure, toBigEndian } from "./bytes.mjs";
 import { decode } from "./encoding.mjs";

@@ -1,4 +1,4 @@
-// Member identity: the log of key rotations that determines who signs for a member. Spec section 4.
+// Member identity: the log of key rotations that determines who signs for a member. See core.md §3.
 //
 // The result depends only on the set of statements, not on their order of arrival.
 

@@ -1,4 +1,4 @@
-// Signature verification with the same result in every browser. Spec sections 3.1 to 3.3.
+// Signature verification with the same result in every browser. See core.md §2.3 and §2.4.
 //
 // Ed25519 libraries disagree on edge cases, so keys and signatures are checked here before they reach WebCrypto.
 

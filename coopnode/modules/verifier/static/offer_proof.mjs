@@ -1,4 +1,4 @@
-// Offer proofs, verified as a sequence of named checks. Spec section 10.14.
+// Offer proofs, verified as a sequence of named checks. See consensus.md §11.
 //
 // Each check yields "yes" or a reason code, and is omitted if a check that it depends on failed. `offer_report.mjs`
 // turns the results into text for buyers.

@@ -1,4 +1,4 @@
-// Reconvening: how members replace tellers that have been lost. See consensus.md, section 10.
+// Reconvening: how members replace tellers that have been lost. See core.md §5.5.
 
 import { countTellerSeats } from "./blocks.mjs";
 import { bytesEqual, compareBytes, ensure, toHex } from "./bytes.mjs";

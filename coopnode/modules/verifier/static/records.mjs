@@ -1,4 +1,4 @@
-// Schemas of catalog records, such as listings, stock and profiles. Spec section 6.
+// Schemas of catalog records, such as listings, stock and profiles. See core.md §8.1 and catalog.md §1.
 //
 // An invalid record counts as absent. Unknown fields are ignored for forward compatibility.
 

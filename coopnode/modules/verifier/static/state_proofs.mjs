@@ -1,4 +1,4 @@
-// State proofs: verify entries of the co-op state from the co-op ID alone. Spec section 10.13.
+// State proofs: verify entries of the co-op state from the co-op ID alone. See core.md §5.4.
 //
 // The verifier always trusts one set of tellers, starting at genesis. A quorum of them finalizes a block, the block
 // commits to the state, and the state may name the next set of tellers.

@@ -1,4 +1,4 @@
-// Testimonial proofs: a buyer's signed statement about a member. Spec section 16.6.
+// Testimonial proofs: a buyer's signed statement about a member. See goal-rooms.md §6.
 //
 // Results have the same form as for offers. `testimonial_report.mjs` turns them into text.
 

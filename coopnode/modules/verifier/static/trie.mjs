@@ -1,4 +1,4 @@
-// The catalog's Merkle trie, with inclusion and exclusion proofs. Spec section 7.
+// The catalog's Merkle trie, with inclusion and exclusion proofs. See core.md §4.
 //
 // The co-op state uses the same trie (10.6), so `computeRoot` serves both.
 

@@ -1,4 +1,4 @@
-// Validators for the field types of spec section 1.2.
+// Validators for the field types of core.md §1.3.
 //
 // A validator returns the value or throws ProtocolError.
 

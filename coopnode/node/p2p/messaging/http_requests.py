@@ -1,4 +1,4 @@
-"""The HTTP requests that carry direct messages. See protocol/spec/messaging.md section 6."""
+"""The HTTP requests that carry direct messages. See protocol/spec/core.md section 10.4."""
 
 from __future__ import annotations
 

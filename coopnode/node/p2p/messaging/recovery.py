@@ -1,7 +1,7 @@
 """Recover direct messages that were lost by restoring a backup, from the other participants' copies.
 
 A node detects the restore when its last published catalog version, or the position up to which a peer has synced with
-it, is ahead of its own database. See protocol/spec/messaging.md.
+it, is ahead of its own database. See protocol/spec/core.md §10.7 and messaging.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 Messages belong to a thread (a conversation, such as one order) and travel in encrypted envelopes. A message's effects,
 the replies to it and its receipt are committed together before anything is sent. After a crash, a message is therefore
 either fully processed or not received, in which case the sender retries. Does no networking. See
-protocol/spec/messaging.md.
+protocol/spec/core.md §10.
 """
 
 from __future__ import annotations

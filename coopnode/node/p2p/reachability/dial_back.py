@@ -1,6 +1,6 @@
 """Both sides of a dial-back: asking other members to connect to this node, and connecting to those that ask.
 
-See protocol/spec/transport.md section 3.
+See protocol/spec/transport.md section 2.
 """
 
 from __future__ import annotations

@@ -91,7 +91,7 @@ def apply_pushed_delta(
 ) -> StreamSyncResult | None:
     """Apply the changes that arrived with a verified head. Return None, having changed nothing, if they do not fit.
 
-    A sync must follow then, which also finds out who is at fault. See protocol/spec/gossip.md §5.4.
+    A sync must follow then, which also finds out who is at fault. See protocol/spec/gossip.md §3.4.
     """
     state = tx.catalogs.get_stream(head.stream)
     if state is None or state.head is None or state.desync is not None or not can_push_delta(head, delta):

@@ -1,4 +1,4 @@
-"""Listens at a lost node's address for the members who keep dialing it. See protocol/spec/transport.md §5.
+"""Listens at a lost node's address for the members who keep dialing it. See protocol/spec/transport.md §4.
 
 Each of them offers a connection. The restore reaches it through a circuit URL on a private port, as it would reach a
 member through a relay, so nothing here sees a key or a backup.

@@ -1,4 +1,4 @@
-"""Answers the queries of members whose nodes store only some catalogs. See protocol/spec/gossip.md section 9.1."""
+"""Answers the queries of members whose nodes store only some catalogs. See protocol/spec/gossip.md section 7.1."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 A block is trusted if the tellers signed it, but the tellers change over time. A proof therefore starts with a series of
 steps, called a path, that leads from the founding tellers to the current ones. To keep proofs small, the shortest known
-path is stored for each period with one set of tellers (a teller epoch). See protocol/spec/consensus.md.
+path is stored for each period with one set of tellers (a teller epoch). See protocol/spec/core.md §5.
 """
 
 from __future__ import annotations
