@@ -112,5 +112,5 @@ def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) ->
         raise ProtocolError(RejectionReason.WRONG_RELAY, "not a poll addressed to this node")
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "unknown sender")
-    messaging_envelopes.verify_packet(envelope, coop.coop_id, identity)
+    messaging_envelopes.verify_packet(envelope, coop.origin_id, identity)
     return relay.handle_fetch_request(tx, node.context, envelope)

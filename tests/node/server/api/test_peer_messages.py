@@ -67,14 +67,14 @@ def poll_request(caller: NodeContext, relay: bytes, seed: bytes = b"") -> bytes:
         member_id=caller.member_id,
         epoch=0,
         recipient_id=relay,
-        coop_id=caller.require_coop().coop_id,
+        coop_id=caller.require_coop().origin_id,
         seed=seed or caller.keys.signing_seed,
         acknowledged=b"",
     ).to_bytes()
 
 
 def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
-    coop_id = author.require_coop().coop_id
+    coop_id = author.require_coop().origin_id
     seed = author.keys.signing_seed
     message = messages.sign_direct_message(
         "order",
@@ -165,3 +165,13 @@ async def test_halted_copy_sends_the_sender_on_but_still_relays(coop: LocalCoop,
     for recipient, expected in ((context, 503), (bert, 200)):
         batch = envelopes.encode_packet_batch([encrypted_envelope(cora, recipient)])
         assert (await post(anna, MESSAGES_PATH, batch))[0] == expected
+
+
+async def test_relay_serves_a_successor_coop(
+    coop: LocalCoop, anna: RunningNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coopnode.node.state.local_coop_state.LocalCoopView.origin_id", b"p" * 32)
+    bert, cora = (shop.context for shop in coop.shops[1:])
+    batch = envelopes.encode_packet_batch([encrypted_envelope(cora, bert)])
+    await post(anna, MESSAGES_PATH, batch)
+    assert await post(anna, RELAY_FETCH_PATH, poll_request(bert, anna.node.context.member_id)) == (200, batch)
