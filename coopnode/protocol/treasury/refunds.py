@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
+from fractions import Fraction
 
 from msgspec import Struct
 
@@ -26,16 +27,27 @@ class Patronage(Struct, frozen=True):
     on_purchases: Mapping[bytes, int]
 
 
-def compute_patronage(accounts: MemberAccounts, year: int, currency: str, unpaid: Mapping[bytes, int]) -> Patronage:
-    """Total a year's fees. *accounts* also covers all later months; *unpaid* is what each member owes for the year."""
+def compute_patronage(
+    accounts: MemberAccounts,
+    year: int,
+    currency: str,
+    unpaid: Mapping[bytes, int],
+    net_shares: Mapping[bytes, Fraction] | None = None,
+) -> Patronage:
+    """Total a year's fees without their tax.
+
+    *accounts* also covers all later months. *unpaid* is what each member owes for the year, and *net_shares* the part
+    of their fees that is not tax, by default 1.
+    """
     on_sales = Counter[bytes]()
     on_purchases = Counter[bytes]()
     for seller in accounts:
         unpaid_minor = max(0, unpaid.get(seller, 0))
+        net_share = (net_shares or {}).get(seller, 1)
         for buyer, fee_minor, own_fee_minor in _iter_fees_by_buyer(accounts, seller, year, currency):
             on_sales[seller] += max(0, fee_minor)
-            on_purchases[buyer] += max(0, min(fee_minor, own_fee_minor) - unpaid_minor)
-        on_sales[seller] -= unpaid_minor
+            on_purchases[buyer] += int(net_share * max(0, min(fee_minor, own_fee_minor) - unpaid_minor))
+        on_sales[seller] = int(net_share * (on_sales[seller] - unpaid_minor))
     return Patronage(+on_sales, +on_purchases)
 
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date
+from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
@@ -55,13 +56,22 @@ class JournalBooks:
         return [self._apply_closings(*row) for row in self._iter_recorded()]
 
     def sum_other_result(self, year: DateRange, currency: str) -> int:
-        """Return what a year's surplus has besides the fees: income less expenses and the fees' tax (section 4)."""
+        """Return what a year's surplus has besides the fees: income less expenses (section 4)."""
         booked = [entry for entry in year.select(self.recorded) if entry.currency == currency]
         # Even if it was divided only after the closing, a rebate must not be paid out twice.
         divided = {entry.entry_id.hex() for entry in self.journal.entries if entry.division}
         own = (entry for entry in booked if entry.type in journal.TAXABLE_KINDS and entry.payment_id not in divided)
-        invoices = (entry for entry in booked if entry.number)
-        return sum_postings(invoices, Account.OUTPUT_TAX) - sum_postings(own, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)
+        return -sum_postings(own, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)
+
+    def compute_net_shares(self, year: int, currency: str) -> dict[bytes, Fraction]:
+        """Return, by member, the part of a year's invoiced fees that is not tax (section 4)."""
+        totals = Counter[bytes]()
+        taxes = Counter[bytes]()
+        for entry in self.recorded:
+            if entry.number and entry.currency == currency and entry.statement_month // 100 == year:
+                totals[bytes.fromhex(entry.order_id)] += entry.gross_minor
+                taxes[bytes.fromhex(entry.order_id)] += entry.tax_minor
+        return {member: 1 - Fraction(tax, totals[member]) for member, tax in taxes.items() if 0 < tax < totals[member]}
 
     def _apply_closings(self, record_id: bytes, entry: LedgerEntry) -> LedgerEntry:
         key = self.journal.keys.get(record_id)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from functools import partial
 
 from msgspec import Struct
 
@@ -54,11 +55,18 @@ def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPerio
 
 
 def compute_refunds(
-    tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
+    tx: Transaction,
+    context: NodeContext,
+    year: int,
+    currency: str,
+    last_month: int = MAX_MONTH,
+    *,
+    paid_ms: int | None = None,
 ) -> dict[bytes, int]:
     """Return each member's patronage refund for a year, under the policy in force when its first one was paid.
 
-    Returns count up to *last_month*, which must not be before the end of the year.
+    Returns count up to *last_month*, which must not be before the end of the year. With *paid_ms*, a fee payment
+    that was reversed after that time still counts until it is replaced.
     """
     coop = context.require_coop()
     loaded = load_journal(tx, context)
@@ -76,6 +84,10 @@ def compute_refunds(
     trades = TradeSnapshot(tx, coop).apply_audits()
     members = set(coop.state.current)
     fees_paid = journal.sum_paid_fees(entries, currency, period.first, period.last)
+    if paid_ms is not None:
+        made = (row for row in loaded.entries if row.at_ms <= paid_ms)
+        then = (row for row in made if row.reversal is None or row.reversal.at_ms > paid_ms)
+        fees_paid |= journal.sum_paid_fees(then, currency, period.first, period.last)
     totals_by_member = trades.reconcile(period).totals
     unpaid = {
         member_id: totals.fee_minor - fees_paid[member_id]
@@ -91,9 +103,12 @@ def compute_refunds(
     books = JournalBooks(loaded, bytes.hex)  # Sums need no names.
     other_minor = books.sum_other_result(DateRange.from_months(period.first, period.last), currency)
     accounts = trades.get_accounts(AccountingPeriod(period.first, last_month))
-    other_minor += sum(fees_paid[payer] for payer in fees_paid.keys() - accounts.keys() - members)
+    net_shares = books.compute_net_shares(year, currency)
+    other_minor += sum(
+        int(net_shares.get(payer, 1) * fees_paid[payer]) for payer in fees_paid.keys() - accounts.keys() - members
+    )
     return refunds.allocate_surplus(
-        refunds.compute_patronage(accounts, year, currency, unpaid),
+        refunds.compute_patronage(accounts, year, currency, unpaid, net_shares),
         other_minor,
         members,
         basis,
@@ -120,8 +135,9 @@ def compute_clawbacks(
     paid = Counter[bytes]()
     for entry in entries:
         paid[entry.member_id or b""] += entry.amount_minor
-    before, after = (Counter(compute_refunds(tx, context, year, currency, last)) for last in (known_month, last_month))
-    return (paid & before) - after
+    # A fee that the bank returns is due again on its own statement, and must not change later ones.
+    compute = partial(compute_refunds, tx, context, year, currency, paid_ms=entries[-1].at_ms)
+    return (paid & Counter(compute(known_month))) - Counter(compute(last_month))
 
 
 def compute_clawback_fees(

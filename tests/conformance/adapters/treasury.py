@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+
 from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.messaging.messages import decode_direct_message
 from coopnode.protocol.treasury import bills, journal, mandates, refunds, sales_reports
@@ -42,7 +44,8 @@ def _parse_accounts(inputs: VectorInput) -> refunds.MemberAccounts:
 def op_patronage(inputs: VectorInput) -> VectorOutput:
     accounts = _parse_accounts(inputs)
     unpaid = {unhex(member): minor for member, minor in inputs["unpaid"].items()}
-    patronage = refunds.compute_patronage(accounts, inputs["year"], "EUR", unpaid)
+    net_shares = {unhex(member): Fraction(*ratio) for member, ratio in inputs.get("net_shares", {}).items()}
+    patronage = refunds.compute_patronage(accounts, inputs["year"], "EUR", unpaid, net_shares)
     shares = refunds.allocate_surplus(patronage, inputs["other_minor"], accounts, inputs["basis"], inputs["reserve_bp"])
     return {"refunds": [[member_id.hex(), minor] for member_id, minor in sorted(shares.items())]}
 

@@ -111,6 +111,7 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
 
     for seller in members:
         unpaid = inputs["unpaid"].get(seller, 0)
+        net, gross = inputs.get("net_shares", {}).get(seller, (1, 1))
         total = 0
         for buyer in members:
             sold = read(seller, buyer, "sold")
@@ -122,8 +123,8 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
             fee = sum(sold[month][1] for month in months)
             own = sum(min(row[1] - row[4] for row in (sold[month], bought.get(month, [0] * 7))) for month in months)
             total += max(0, fee - credit)
-            on_purchases[buyer] += max(0, min(fee, own) - credit - unpaid)
-        on_sales[seller] = max(0, total - unpaid)
+            on_purchases[buyer] += max(0, min(fee, own) - credit - unpaid) * net // gross
+        on_sales[seller] = max(0, total - unpaid) * net // gross
     fees = sum(on_sales.values())
     other = inputs["other_minor"]
     basis = inputs["basis"]

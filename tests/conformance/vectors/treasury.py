@@ -161,6 +161,13 @@ def build_treasury_vectors() -> list[Vector]:
     for basis in ("sales", "purchases", "trade", "equal"):
         add_patronage(f"refund by {basis}", "expenses and the reserve are deducted", basis)
         add_patronage(f"contribution, by {basis}", "only equal shares distribute it", basis, other_minor=500_000)
+    add_patronage(
+        "taxed fees",
+        "their tax is not refunded, whatever else covers it",
+        "trade",
+        other_minor=900,
+        net_shares={A.hex(): [100, 119]},
+    )
     add_patronage("loss", "nothing is refunded", "sales", other_minor=-201)
     add_patronage("unpaid fees", "they count for neither side", "trade", unpaid={A.hex(): 60})
     add_patronage(
