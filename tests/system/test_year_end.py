@@ -18,6 +18,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
+from coopnode.modules.bills.rpc_schemas import IssueBill, ListBills
 from coopnode.modules.books.closings import CLOSED_AT_KEY, CLOSED_DAY_KEY
 from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.group_buys.rpc_schemas import ReceiveDelivery
@@ -27,7 +28,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueM
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
-from coopnode.shop.treasury.reports import compute_refunds
+from coopnode.shop.treasury.reports import compute_clawbacks, compute_refunds
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry, ReverseJournalEntry
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
@@ -194,12 +195,64 @@ def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year
     year.record("payout", "7", member="anna", period="2027-11", allow_excess=True)
     year.divide_rebate("30")
     set_time(year.env, "2028-01-20T09:00Z")
+    publish_all_accounts(year.env.post)
     year.run(COOP, CloseBooks, period="2027")
     assert year.run("cara", MarkStatementPaid, member="anna", period="2027-12")["amount"]["minor"] == 1_000 - 595
     year.record("expense", "3", name="Late", date="2027-12-30", allow_excess=True)
     context = year.env.net["bert"].context
     assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [400]
     assert year.run("bert", GetAnnualReport)["year"] == 2027
+
+
+def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year: TradingYear) -> None:
+    set_policy(year.env.net, "refund_basis", "sales")
+    set_policy(year.env.net, "reserve_bp", 2_000)
+    order = sell_for_cash(year.env, items=PANS)
+    year.issue_bills("cara", "2027-12")
+    year.record("contribution", "290", name="Bank")
+    fee = year.record("fee", "5.95", member="anna")
+    set_time(year.env, "2028-01-20T09:00Z")
+    context = year.env.net["bert"].context
+    assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [400]
+    year.record("patronage_refund", "4", member="anna", period="2027")
+    year.env.send_event("anna", order, "receive_return", lines=[[0, 5]])
+    publish_all_accounts(year.env.post)
+    clawbacks = context.database.read(compute_clawbacks, context, 2027, "EUR")
+    assert clawbacks.total() in (200, 201)
+    year.run("cara", ReverseJournalEntry, entry=fee, reason="Returned by the bank")
+    assert context.database.read(compute_clawbacks, context, 2027, "EUR") == clawbacks
+
+
+def test_fee_invoice_that_is_replaced_moves_no_input_tax(year: TradingYear) -> None:
+    sell_for_cash(year.env, items=PANS)
+    year.issue_bills("cara", "2027-12")
+    set_time(year.env, "2028-02-03T09:00Z")
+    year.run("anna", CloseBooks, period="2027")
+    (bill,) = year.run("cara", ListBills, period="2027-12")["bills"]
+    year.run("cara", IssueBill, reference=bill["reference"], void=True)
+    year.issue_bills("cara", "2027-12")
+    assert [year.ask_hledger("anna", month)["Assets:Input tax"] for month in MONTHS] == [95, 0, 0]
+
+
+def test_return_on_the_day_of_a_late_payment_is_no_recovery(year: TradingYear) -> None:
+    debt = year.env.buy(("PAN", 10))
+    for action in ("shipment", "invoice"):
+        year.env.send_event("anna", debt, action)
+    year.run("anna", WriteOffOrder, order=debt)
+    set_time(year.env, "2028-01-20T09:00Z")
+    year.env.send_event("anna", debt, "receive_return", lines=[[0, 2]])
+    year.env.send_event("anna", debt, "confirm_payment")
+    complete(year.env, "2028")
+    assert year.get_tables("anna", "2028")["bad_debts"][0][4:] == (-2_000, 8_000, -1_900)
+
+
+def test_closing_names_a_member_who_was_off_at_the_years_end(year: TradingYear) -> None:
+    year.env.net.offline.add("bert")
+    set_time(year.env, "2028-01-05T09:00Z")
+    publish_all_accounts(year.env.post)
+    with pytest.raises(InvalidInputError, match=r"more sales to report: bert\."):
+        year.run(COOP, CloseBooks, period="2027")
+    assert year.run(COOP, CloseBooks, period="2027", incomplete=True)["warnings"] == []
 
 
 @pytest.mark.parametrize("corrected", ["", "2027-12-05"])

@@ -112,14 +112,15 @@ def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date) -> Iterator[
     sales = [entry for entry in booked if entry.is_sale]
     for day in sorted({max(first_day, entry.day) for entry in sales}):
         until = [entry for entry in sales if entry.day <= day]
-        lost = _take(_sum_by_tax(until), max(0, _get_debt_minor(until)))
-        is_paid = any(entry.day == day and entry.paid_minor > 0 for entry in sales)
-        for change in _sum_by_tax(-entry for entry in (*lost, *held)):
-            if is_paid and change.gross_minor > 0:
-                held.append(_build_adjustment(change, "recovery", Account.RECOVERED, day))
-            else:
-                held.append(_build_adjustment(change, "write_off", Account.BAD_DEBTS, day))
-            yield held[-1]
+        stages = [(until, "write_off", Account.BAD_DEBTS)]
+        if held:  # Only money is a recovery, not a credit note of the same day.
+            unpaid = [entry for entry in until if entry.day < day or entry.paid_minor <= 0]
+            stages = [(unpaid, "write_off", Account.BAD_DEBTS), (until, "recovery", Account.RECOVERED)]
+        for entries, kind, account in stages:
+            lost = _take(_sum_by_tax(entries), max(0, _get_debt_minor(entries)))
+            for change in _sum_by_tax(-entry for entry in (*lost, *held)):
+                held.append(_build_adjustment(change, kind, account, day))
+                yield held[-1]
 
 
 def _get_debt_minor(entries: Iterable[LedgerEntry]) -> int:

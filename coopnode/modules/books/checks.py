@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from datetime import date
 from functools import cache
 
 from coopnode.common.i18n import Message, format_month
 from coopnode.modules.books.adjustments import TAXED_ON_PAYMENT
 from coopnode.modules.books.closings import CLOSED_AT_KEY
 from coopnode.modules.books.service import ShopBooks
+from coopnode.node.catalog.absences import list_unheard_members
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.backups import hooks as backup_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger.accounts import Account
@@ -92,6 +95,9 @@ def iter_coop_gaps(tx: Transaction, context: NodeContext, books: CoopBooks, peri
     trades = TradeSnapshot(tx, context.require_coop()).list_disputed_trades(months)
     if names := _join(f"{get_name(seller)} {format_month(month)}" for month, _, seller, _ in trades):
         yield Message("Sales that seller and buyer report differently: {names}.", names=names)
+    end_ms = (period.last - date(1970, 1, 1) + ONE_DAY).days * DAY_MS
+    if months.first <= months.last and (names := _join(map(get_name, list_unheard_members(tx, context, end_ms)))):
+        yield Message("Members who are offline and may have more sales to report: {names}.", names=names)
 
 
 def _join(names: Iterable[str]) -> str:

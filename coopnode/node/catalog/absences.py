@@ -65,6 +65,15 @@ def load_absences(tx: Transaction, context: NodeContext) -> Mapping[bytes, Selle
     return snapshot.absences
 
 
+def list_unheard_members(tx: Transaction, context: NodeContext, since_ms: int) -> list[bytes]:
+    """Return the other members of whom this node has no sign of life since a time, although a heartbeat was due."""
+    state = context.require_state()
+    now_ms = context.env.now_ms()
+    limit_ms = min(since_ms, now_ms - presence.get_heartbeat_interval_ms(state) - GRACE_PERIOD_MS)
+    heard_ms = _get_heard_ms(state, _take_snapshot(tx, context, _SNAPSHOTS.get(context), now_ms).heartbeats_ms)
+    return [member for member, time_ms in heard_ms.items() if time_ms < limit_ms and member != context.member_id]
+
+
 def _take_snapshot(
     tx: Transaction, context: NodeContext, previous: _AbsenceSnapshot | None, now_ms: int
 ) -> _AbsenceSnapshot:
@@ -75,11 +84,7 @@ def _take_snapshot(
         heartbeat = statements.decode_statement(item.data)
         heartbeats_ms[heartbeat.member_id] = min(heartbeat.fields["updated_at_ms"], item.received_ms)
         seq = item.seq
-    heard_ms = {
-        member_id: max(heartbeats_ms.get(member_id, 0), presence.get_recorded_presence_ms(state.members[member_id]))
-        for member_id in state.current
-        if _sends_heartbeats(state.members[member_id], state)
-    }
+    heard_ms = _get_heard_ms(state, heartbeats_ms)
 
     # A node that has been off itself has missed the others' heartbeats, and must first catch up. One whose
     # clock is wrong cannot judge at all.
@@ -103,6 +108,14 @@ def _take_snapshot(
             else:
                 valid_until_ms = min(valid_until_ms, begins_ms)
     return _AbsenceSnapshot(state, seq, heartbeats_ms, now_ms, valid_until_ms, absences)
+
+
+def _get_heard_ms(state: CoopState, heartbeats_ms: Mapping[bytes, int]) -> dict[bytes, int]:
+    return {
+        member_id: max(heartbeats_ms.get(member_id, 0), presence.get_recorded_presence_ms(state.members[member_id]))
+        for member_id in state.current
+        if _sends_heartbeats(state.members[member_id], state)
+    }
 
 
 def _sends_heartbeats(entry: MemberEntry, state: CoopState) -> bool:

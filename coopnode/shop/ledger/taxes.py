@@ -22,7 +22,9 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
     documents = [entry for entry in entries if entry.is_purchase and entry.number]
     issued_on = {(entry.order_id, entry.number): entry.document_day for entry in documents}
     for entry in documents:
-        day = issued_on.get((entry.order_id, entry.invoice), entry.day)
+        # Returned goods lower the tax at once, if it has been deducted. A fee changes only with its credit note.
+        number = entry.invoice if entry.account is Account.PURCHASES else entry.number
+        day = issued_on.get((entry.order_id, number), entry.day)
         taxes = tuple(tax if is_deductible(entry, tax) else replace(tax, tax_minor=0) for tax in entry.taxes)
         due = replace(
             entry - entry,
