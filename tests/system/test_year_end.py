@@ -195,7 +195,7 @@ def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year
     year.record("payout", "7", member="anna", period="2027-11", allow_excess=True)
     year.divide_rebate("30")
     set_time(year.env, "2028-01-20T09:00Z")
-    publish_all_accounts(year.env.post)
+    year.env.net.run_checks(*year.env.net.get_online_names())
     year.run(COOP, CloseBooks, period="2027")
     assert year.run("cara", MarkStatementPaid, member="anna", period="2027-12")["amount"]["minor"] == 1_000 - 595
     year.record("expense", "3", name="Late", date="2027-12-30", allow_excess=True)
@@ -249,7 +249,7 @@ def test_return_on_the_day_of_a_late_payment_is_no_recovery(year: TradingYear) -
 def test_closing_names_a_member_who_was_off_at_the_years_end(year: TradingYear) -> None:
     year.env.net.offline.add("bert")
     set_time(year.env, "2028-01-05T09:00Z")
-    publish_all_accounts(year.env.post)
+    year.env.net.run_checks(*year.env.net.get_online_names())
     with pytest.raises(InvalidInputError, match=r"more sales to report: bert\."):
         year.run(COOP, CloseBooks, period="2027")
     assert year.run(COOP, CloseBooks, period="2027", incomplete=True)["warnings"] == []
