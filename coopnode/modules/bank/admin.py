@@ -103,14 +103,14 @@ class _StatementUpload:
             draft = await asyncio.to_thread(self._editor.load, self._target)
         return await self._render(request, draft)
 
-    async def receive(self, request: web.Request, _: Form) -> web.StreamResponse:
+    async def receive(self, request: web.Request, form: Form) -> web.StreamResponse:
         """Import an uploaded statement, or show it in the grid."""
         file = (await read_posted_form(request)).get_file("file")
         if not isinstance(file, web.FileField):
             raise InvalidInputError("Choose a file first.")
         async with self._lock:
             draft = await asyncio.to_thread(self._store, file)
-            if draft.needs_review:
+            if draft.needs_review or (draft.table and form.get("review")):
                 return await self._render(request, draft, is_quick=True)
             return await self._import(request, draft, ignore_balances=False)
 

@@ -26,6 +26,7 @@ from coopnode.shop.imports import runner
 from coopnode.shop.imports.grid.editor import Draft, GridEditor
 from coopnode.shop.imports.grid.views import build_view
 from coopnode.shop.imports.product_grid import ProductTarget
+from coopnode.shop.imports.reader import has_vendor_format
 from coopnode.shop.imports.rpc_schemas import BeginImport, ContinueImport, GetLastImport, UndoImport
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
 from coopnode.shop.imports.table_sources import UnreadableFileError
@@ -84,7 +85,8 @@ class _ImportPage:
                     else InvalidInputError("Please upload the file again.")
                 )
                 return await self._render(request, await self._create_target({}), error=reason)
-            if draft.needs_review:
+            # Another program's export rarely states its currency and tax basis.
+            if draft.needs_review or (draft.table and has_vendor_format(draft.table)):
                 return await self._render(request, target, draft, is_quick=True)
             return await self._import(request, target, draft, confirmed=None)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from enum import Enum
@@ -40,6 +41,7 @@ MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
 MIN_PRICE_PER_GRAM_MINOR = 10
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
+_WORD = re.compile(r"[^\W\d]{3,}")
 _IMPLAUSIBLE_PARTS = b"\xabprice_minor\0", b"\xa3GRM", b"\xa3MLT"
 """A zero price and the tiny units, as they appear in an encoded listing."""
 
@@ -82,6 +84,8 @@ class _Finding(Enum):
     SIMILAR_SKU = Message(
         "A SKU in the file is nearly the same as that of an existing product, which would not be updated."
     )
+    OTHER_PRODUCT = Message("A product would get an unrelated name and another price. Is the right column the SKU?")
+    NAMESAKE = Message("A product would change that only its position in the file tells from another of that name.")
     PRICE_JUMP = Message("A price would triple or fall to a third.")
     PRICE_FALL = Message("Most prices would fall by a quarter or more. Are these your cost prices?")
     PRICE_REMOVED = Message("A price would be removed.")
@@ -142,6 +146,7 @@ class ImportDiff:
             after = unpack(pair.drafted)
             self._check_price(pair.key, before, after)
             self._check_size(pair.key, before, after)
+            self._check_identity(pair.key, before, after)
         self._counts[kind] += 1
         self._products.add(pair.key, 2 if kind == "changed" else 0)
         if len(self._examples[kind]) < self._max_examples:
@@ -192,6 +197,11 @@ class ImportDiff:
     def add_similar_sku(self, sku: bytes) -> None:
         """Record that the file has another spelling of a product's SKU."""
         self._require_decision(_Finding.SIMILAR_SKU, sku)
+
+    def add_namesake(self, sku: bytes, listing: bytes) -> None:
+        """Record the new listing of a product that was kept although its row repeated another."""
+        self._require_decision(_Finding.NAMESAKE, sku)
+        self._checksums[_Finding.NAMESAKE] += crc32(listing)
 
     def _require_decision(self, finding: _Finding, sku: bytes, *change: str) -> None:
         self._checksums[finding] += crc32(sku + " ".join(change).encode())
@@ -283,6 +293,14 @@ class ImportDiff:
                     price.text if price else "\u2013" for price in map(get_listing_price, (before, after))
                 )
                 self._first_findings[finding] = _describe_example(sku, old_text, new_text)
+
+    def _check_identity(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
+        """Notice a second list that numbers its rows from 1 again."""
+        if before["title"] == after["title"] or before.get("price_minor") == after.get("price_minor"):
+            return
+        old_words, new_words = (set(_WORD.findall(listing["title"].casefold())) for listing in (before, after))
+        if old_words.isdisjoint(new_words) and self._count_finding(_Finding.OTHER_PRODUCT):
+            self._first_findings[_Finding.OTHER_PRODUCT] = _describe_example(sku, before["title"], after["title"])
 
     def _check_size(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
         old = _get_size(before)

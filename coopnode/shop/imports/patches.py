@@ -101,6 +101,12 @@ def encode_rows(
             yield BadRow(row.row, cause, row.line), []
 
 
+def number_sku(sku: str, number: int) -> str:
+    """Return the SKU for a row that is kept although it repeats another, counting the first of them as 1."""
+    suffix = f"~{number}"  # No SKU that is derived from a name has a tilde.
+    return truncate_utf8(sku, MAX_SKU_BYTES - len(suffix)) + suffix
+
+
 class _RowEncoder:
     """Validates and encodes the rows of one file."""
 
@@ -144,8 +150,7 @@ class _RowEncoder:
             return row, encoded
         if self._context and self._context.keeps_duplicates and may_rename and "title" in row.listing:
             self._repeats[row.sku] += 1
-            suffix = f"~{self._repeats[row.sku] + 1}"  # No SKU that is derived from a name has a tilde.
-            row.sku = truncate_utf8(row.sku, MAX_SKU_BYTES - len(suffix)) + suffix
+            row.sku = number_sku(row.sku, self._repeats[row.sku] + 1)
             return self.encode(row, may_rename=False)
         if self._context and not self._context.has_skus:
             cause = Message("has the same name as {first}", first=describe_row_position(first // _CHECKSUMS, None))

@@ -118,6 +118,7 @@ class ImportPlanner:
         self._has_net_prices = has_net_prices(get_shop_country(tx, context))
         self._unknown_index = CompactIndex()
         self._new_skus = CompactIndex()
+        self._namesakes: dict[bytes, bytes] = {}
         self._unknown_skus: set[bytes] = set()
         self.refresh_due_ms = self._now_ms + STOCK_REFRESH_MS
         """When importing the same file again would republish a quantity."""
@@ -150,7 +151,9 @@ class ImportPlanner:
             yield from (RecordDiff(key, current.get(key), value) for key, value in rows.items())
 
     def report_similar_skus(self, diff: ImportDiff) -> None:
-        """Report the products that the draft has only under another spelling. Call it after comparing the draft."""
+        """Report the products that the draft may confuse with others. Call it after comparing the draft."""
+        for key, listing in self._namesakes.items():
+            diff.add_namesake(key, listing)
         if self._matched_count < self._product_count and len(self._new_skus):
             inventory = self._tx.inventory
             new = self._new_skus.list_keys()
@@ -187,7 +190,18 @@ class ImportPlanner:
 
     def _merge_products(self, rows: _Records) -> list[ProductChange]:
         states = load_products(self._tx, self._context, list(rows), self._now_ms, is_sorted=True)
-        return [(key, (state := states.get(key)), self._merge(key, state, value)) for key, value in rows.items()]
+        changes = [(key, (state := states.get(key)), self._merge(key, state, value)) for key, value in rows.items()]
+        if changed := {key: new.listing for key, old, new in changes if old and new and old.listing != new.listing}:
+            self._find_namesakes(changed)
+        return changes
+
+    def _find_namesakes(self, listings: dict[bytes, bytes]) -> None:
+        """Note the changed products that are numbered by their order in a file, which may be another one now."""
+        seconds = {key: patches.number_sku(key.partition(b"~")[0].decode(), 2).encode() for key in listings}
+        entries = self._tx.inventory.find_entries(set(seconds.values()))
+        for key, second in seconds.items():
+            if second in entries and entries[second].is_published:
+                self._namesakes[key] = listings[key]
 
     def _merge(self, key: bytes, state: ProductState | None, value: bytes | None) -> ProductState | None:
         if value is None:

@@ -106,3 +106,22 @@ def test_recipe_is_reused_while_it_fits(net: InMemoryCoop) -> None:
         (310, "CHF"),
         (420, "CHF"),
     ]
+
+
+def test_kept_duplicates_do_not_swap_prices_unnoticed(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    grid = upload(data_dir.path, b"Name,Price\nLid,14\nLid,11\nCup,3\n")
+    grid.correct({"step": "keep"})
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    for rows in ("Lid,11", "Lid,11\nLid,14", "Lid,14\nLid,12\nLid,11"):
+        assert "only its position" in str(shop.import_text(f"Name,Price\n{rows}\n").questions[0])
+    assert shop.import_text("Name,Price\nCup,4\nLid,14\nLid,11\n").is_imported
+
+
+def test_second_list_with_the_same_numbers_asks_before_replacing_products(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    assert shop.import_text("sku,title,price\n1,Tea 250 g,3\n").is_imported
+    (question,) = shop.import_text("sku,title,price\n1,Honey 250 g,4\n").questions
+    assert "from Tea 250 g to Honey 250 g" in str(question)
+    assert shop.import_text("sku,title,price\n1,Black tea,4\n").is_imported
