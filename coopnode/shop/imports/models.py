@@ -178,6 +178,8 @@ class ReadContext:
     """False if they are derived from the names."""
     keeps_duplicates: bool = False
     """A repeated SKU gets a number instead of making its row invalid."""
+    keeps_fractions: bool = False
+    """A price such as 0.0259 becomes 2.59 per 100 instead of making its row invalid."""
     applied_notes: list[str] = field(default_factory=list)
     unread: dict[str, UnreadColumn] = field(default_factory=dict)
     doubts: dict[str, Message] = field(default_factory=dict)

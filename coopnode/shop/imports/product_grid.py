@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import find_currencies
 from coopnode.shop.imports import column_mapping, models, reader
@@ -28,6 +29,9 @@ from coopnode.shop.imports.table_sources import TableRow, TableSource
 
 _TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
 _CODE_PAGE = Setting("code_page", Message("Character set"), CODE_PAGES)
+_FRACTIONS = Setting(
+    "fractions", Message("Prices such as 0.0259"), {"keep": Message("sell at 2.59 per 100")}, is_doubtful=True
+)
 _COMMON_FIELDS = (
     "title", "price", "sku", "quantity", "unit", "pack", "variant_name", "text", "category", "brand", "gtin",
     "tax_percent", "attribute",
@@ -82,6 +86,8 @@ class ProductTarget:
             findings.format_name = reader.FORMATS[reading.format_name].description
         if reading.format_name == google_merchant.FORMAT.name:  # Its specification leaves none of these open.
             findings.settings = []
+        if _FRACTIONS.name in table.recipe.settings:
+            findings.settings.append(_FRACTIONS)
         price_column = "".join(table.recipe.find_columns("price"))
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
@@ -92,6 +98,8 @@ class ProductTarget:
                 else:
                     yield RowOutcome(row.row, "ready", title=title, details=details)
             elif isinstance(row, models.BadRow):
+                if _FRACTIONS not in findings.settings and _has_too_many_decimals(row):
+                    findings.settings.append(_FRACTIONS)
                 yield _describe_refusal(row, table.recipe)
             elif not isinstance(row, models.ReplacedSku):
                 yield RowOutcome(row.row, "skipped", row.cause)
@@ -119,6 +127,12 @@ class ProductTarget:
             _TAX_BASIS if "tax_included" in fields or not column or is_foreign_format else by_tax,
             DECIMAL,
         ]
+
+
+def _has_too_many_decimals(row: models.BadRow) -> bool:
+    reason = row.cause.values.get("reason")
+    message = reason.message if isinstance(reason, ParseError) else reason
+    return isinstance(message, Message) and "places" in message.values
 
 
 def _describe_refusal(row: models.BadRow, recipe: Recipe) -> RowOutcome:

@@ -135,7 +135,7 @@ class ProductRowParser:
         is_complete = rules.is_export or "image_hashes" in names  # only coopnode's own export has that column
         self._complete = _REMOVABLE_FIELDS & stated if is_complete else frozenset()
         terms = _PRICE_TERMS & stated if is_complete else {"base_quantity"} & stated
-        self._complete_with_price = self._complete | terms | ({"base_quantity"} if rules.is_export else set())
+        self._complete_with_price = self._complete | terms | ({"base_quantity"} if self._prices.is_exact else set())
         self._complete_with_unit = self._complete_with_price | {"pack_milli"}
 
     def parse(self, row: TableRow) -> RowResult:

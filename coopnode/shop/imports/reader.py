@@ -89,6 +89,7 @@ def read_corrected(table: CorrectedTable, context: ReadContext, format_name: str
         chosen_currency=recipe.settings.get("currency", ""),
         chosen_tax_included=_TAX_INCLUDED.get(recipe.settings.get("tax", "")),
         has_skus=recipe.uses_format or "sku" in recipe.fields.values(),
+        keeps_fractions=recipe.settings.get("fractions") == "keep",
         keeps_duplicates=KeepDuplicates() in recipe.steps,
     )
     if recipe.uses_format:

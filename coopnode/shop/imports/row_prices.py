@@ -45,6 +45,9 @@ class RowPriceParser:
         self._names = names
         self._decimal = decimal
         self._is_export = is_export
+        has_basis = column.base_quantity or "base_quantity" in names or "price_tiers" in names
+        self.is_exact = is_export or (context.keeps_fractions and not has_basis)
+        """Whether a price's decimals decide the quantity that it is for."""
         self._currency = column.currency or context.currency
         self._context = context
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
@@ -57,7 +60,7 @@ class RowPriceParser:
         stated = {*names, "fulfillment"} if "type" in names else names  # some formats derive it from the product type
         self._terms = [(name, field) for name, field in DETAIL_FIELDS.items() if name in stated]
         self._has_sales = any(name in names for name in _SALE_FIELDS)
-        self._is_plain = not (self._terms or self._has_sales or is_export or column.tax_included is not None)
+        self._is_plain = not (self._terms or self._has_sales or self.is_exact or column.tax_included is not None)
         self._plain_prices: dict[object, ListingRecord] = {}
         self.replaced_price: ListingRecord | None = None
         """`ImportedListing.replaced_price` for the last row."""
@@ -87,7 +90,7 @@ class RowPriceParser:
                 listing.setdefault("tax_included", self._column.tax_included)
             if self._column.base_quantity:
                 listing.setdefault("base_quantity", self._column.base_quantity)
-        if self._has_sales or self._is_export:
+        if self._has_sales or self.is_exact:
             return self._add_price_and_sale(row, listing, currency)
         if row.get("price"):
             listing["price_minor"] = self._parse_cell(row, "price", self._parse_regular_minor, currency)
@@ -115,7 +118,7 @@ class RowPriceParser:
         if sale is None:
             return () if self._has_sales else None
         pricing = round_price(sale, currency, *tax)
-        base_quantity = pricing.get("base_quantity", 1 if self._is_export else None)
+        base_quantity = pricing.get("base_quantity", 1 if self.is_exact else None)
         return (
             DatedPrice(
                 pricing["price_minor"], currency, start, end, pricing.get("tax_included"), base_quantity, (), True
@@ -145,7 +148,7 @@ class RowPriceParser:
         return self._parse_amount(text, currency)
 
     def _parse_amount(self, text: str, currency: str) -> Decimal:
-        if self._is_export and _PLAIN_DECIMAL.fullmatch(text):
+        if self.is_exact and _PLAIN_DECIMAL.fullmatch(text):
             return parse_number(text, decimal=self._decimal)
         return to_decimal(self._parse_minor(text, currency), currency)
 

@@ -125,3 +125,15 @@ def test_second_list_with_the_same_numbers_asks_before_replacing_products(net: I
     (question,) = shop.import_text("sku,title,price\n1,Honey 250 g,4\n").questions
     assert "from Tea 250 g to Honey 250 g" in str(question)
     assert shop.import_text("sku,title,price\n1,Black tea,4\n").is_imported
+
+
+def test_fractions_of_a_cent_can_be_kept_and_can_end(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    grid = upload(data_dir.path, b"Name,Price\nScrew,0.0259\nSaw,12.50\n")
+    assert grid.correct({}).findings.settings[-1].name == "fractions"
+    assert list_offers(grid.correct({"setting-fractions": "keep"})) == ["Screw 2.59 EUR per 100", "Saw 12.50 EUR"]
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    assert shop.import_text("Name,Price\nScrew,0.03\n").is_imported
+    screw = shop.get_listings()["screw"]
+    assert (screw["price_minor"], screw.get("base_quantity")) == (3, None)
