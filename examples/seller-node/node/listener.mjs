@@ -36,14 +36,16 @@ async function serveRequest(routes, request, response) {
   const mediaType = request.headers["content-type"]?.split(";")[0].trim().toLowerCase();
   if (request.method !== "POST" || !routes.has(path)) return respond(response, 404);
   if (mediaType !== MSGPACK) return respond(response, 415);
-  if (Number(request.headers["content-length"]) > MAX_PACKET_BATCH_BYTES) return respond(response, 413);
+  // An early answer that also closes the connection would not reach a client that is still sending.
+  const isTooLarge = Number(request.headers["content-length"]) > MAX_PACKET_BATCH_BYTES;
+  if (isTooLarge && response.shouldKeepAlive) return respond(response, 413);
   try {
     const body = await readBody(request);
     if (!body) return respond(response, 413);
     respond(response, 200, encode(await routes.get(path)(body, new URLSearchParams(query))));
   } catch (error) {
     if (error instanceof ProtocolError) return respond(response, 400, Buffer.from(error.reason), "text/plain");
-    logFailure(`answer ${path}`)(error);
+    if (request.complete) logFailure(`answer ${path}`)(error);
     respond(response, 500);
   }
 }

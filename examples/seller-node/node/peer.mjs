@@ -95,10 +95,7 @@ export class Peer extends EventEmitter {
     this.#pingTimer.refresh();
     const wasOpen = this.session.state === "open";
     const message = this.session.receive(data);
-    if (!wasOpen && this.session.state === "open") {
-      const { coopId, storeNonce } = this.account;
-      this.send([Wire.STATUS, 0, coopId, storeNonce, [], Date.now(), "light"]); // §9.2.5
-    }
+    if (!wasOpen && this.session.state === "open") this.#greet();
     if (!message) return;
     if (message.number === Wire.CLOSE) {
       this.#fail(new Error(`the peer closed it with ${message.reason} ${message.detail}`));
@@ -111,6 +108,13 @@ export class Peer extends EventEmitter {
       this.#backlogBytes += data.length;
       check(this.#backlog.length <= MAX_BACKLOG_MESSAGES && this.#backlogBytes <= MAX_BACKLOG_BYTES, "too_many");
     }
+  }
+
+  /** §9.2.4, §9.2.5. Someone who is not on the roster gets time to announce a later one. */
+  #greet() {
+    this.roster.addIdentities(this.session.remote.statements);
+    if (this.roster.isCurrent(this.member)) this.enforceMembership();
+    this.send([Wire.STATUS, 0, this.account.coopId, this.account.storeNonce, [], Date.now(), "light"]);
   }
 
   /** §5.6.4, §9.2.6 */

@@ -15,11 +15,10 @@ import { buildOrder } from "../protocol/orders.mjs";
 /** A thread's messages, and the order that follows from them. */
 export class Thread {
   /** @param {{id: Buffer, buyer: Buffer, stored: StoredMessage[]}} fields */
-  constructor({ id, buyer, stored }) {
+  constructor({ id, buyer, stored }, messages = stored.map(({ plaintext }) => decodePlaintext(plaintext))) {
     this.id = id;
     this.buyer = buyer;
     this.stored = stored;
-    const messages = stored.map(({ plaintext }) => decodePlaintext(plaintext));
     this.received = messages.filter((message) => same(message.author, buyer));
     this.written = messages.filter((message) => !same(message.author, buyer));
     const ordered = orderMessages(this.written, this.received);
@@ -29,7 +28,8 @@ export class Thread {
 
   /** A copy with one more message, so that nothing changes unless it is saved. */
   append(storedMessage) {
-    return new Thread({ id: this.id, buyer: this.buyer, stored: [...this.stored, storedMessage] });
+    const messages = [...this.received, ...this.written, decodePlaintext(storedMessage.plaintext)];
+    return new Thread({ id: this.id, buyer: this.buyer, stored: [...this.stored, storedMessage] }, messages);
   }
 }
 

@@ -1,4 +1,3 @@
-import { inspect } from "node:util";
 import { concat, EMPTY, hex, includes } from "../protocol/bytes.mjs";
 import { check } from "../protocol/errors.mjs";
 import { applyAction, blockIdOf, decodeBlocks, traceChain } from "../protocol/polls.mjs";
@@ -101,7 +100,11 @@ export class Voting {
 
 /** §12.1.2 */
 function showPoll({ id, method, wording, nominees }) {
-  log(`Poll ${hex(id)}: ${inspect({ method, ...wording, nominees }, { breakLength: Infinity, depth: null })}`);
+  const toJson = (key, value) => {
+    if (value?.type === "Buffer") return hex(Buffer.from(value));
+    return typeof value === "bigint" ? String(value) : value;
+  };
+  log(`Poll ${hex(id)}: ${JSON.stringify({ method, ...wording, nominees }, toJson)}`);
 }
 
 /** Fetch the blocks after a known one, up to the proved one (§12.1.1). */

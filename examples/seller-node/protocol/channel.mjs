@@ -51,6 +51,7 @@ export class Channel {
 
   /** Read frame 1 (§6.1.2) and return frame 2. */
   accept(frame) {
+    check(frame.length <= MAX_FRAME_BYTES, "too_large");
     check(frame.length >= 32, "truncated");
     this.service = frame.subarray(32).toString();
     check(["gossip", "http"].includes(this.service), "unknown_kind");
@@ -66,6 +67,7 @@ export class Channel {
 
   /** Read frame 2 (§6.1.3). */
   finish(frame) {
+    check(frame.length <= MAX_FRAME_BYTES, "too_large");
     check(frame.length >= 32, "truncated");
     const peerKey = frame.subarray(0, 32);
     const tag = frame.subarray(32);

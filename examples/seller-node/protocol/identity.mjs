@@ -122,9 +122,10 @@ export class IdentitySet {
 
 /** Verify a signed object with the key that its epoch selects (§3.4.1, §3.4.2). */
 export function verifyAuthor(object, identity, context, coopId) {
-  check(identity && same(identity.member, object.member), "unknown_author");
+  check(identity, "unknown_author");
   const statement = identity.log.findLast(({ epoch }) => epoch <= object.epoch);
   check(statement, "epoch_not_fenced");
+  check(same(identity.member, object.member), "unknown_author");
   check(!identity.frozen || object.epoch <= identity.current.epoch, "identity_frozen");
   verifySigned(object, statement.key, context, coopId);
 }

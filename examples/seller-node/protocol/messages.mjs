@@ -66,8 +66,8 @@ export function orderMessages(leaderMessages, otherMessages) {
   let placed = 0;
   for (const message of leading) {
     const [read] = message.read;
-    ordered.push(...others.slice(placed, read));
     if (read > others.length) return ordered;
+    ordered.push(...others.slice(placed, read));
     placed = Math.max(placed, read);
     ordered.push(message);
   }

@@ -26,12 +26,12 @@ export const RECORD_FIELDS = {
   },
   policy: { kind: t.text(1, 40) },
 };
-const SHIPPING_POLICY = t.openMap({
+export const SHIPPING_FIELDS = {
   name: t.optional(t.text(1, 120)),
   fee_minor: t.amount,
   currency: t.currency,
   countries: t.optional(t.list(t.text(2, 2), 1, 250)),
-});
+};
 
 function checkKey(collection, key) {
   t.matching(/^[a-z][a-z0-9-]{0,31}$/)(collection);
@@ -42,17 +42,17 @@ function checkKey(collection, key) {
   if (collection === "stock") t.row({ sku: SKU, location: t.text(0, 31) })(key.toString().split("\0"));
 }
 
-function checkValue(collection, value) {
-  const fields = decode(value, { maxBytes: MAX_VALUE_BYTES });
+function checkValue(collection, fields) {
   const has = (name) => name in fields;
   t.openMap(RECORD_FIELDS[collection] ?? {})(fields);
   if (collection === "listing") check(has("price_minor") === has("currency"), "wrong_shape");
   if (collection === "stock") check(has("quantity_milli") !== has("available"), "wrong_shape");
-  if (collection === "policy" && fields.kind === "shipping") SHIPPING_POLICY(fields);
+  if (collection === "policy" && fields.kind === "shipping") t.openMap(SHIPPING_FIELDS)(fields);
 }
 
 /** §8.1.1 to §8.1.3 */
 export function checkRecord({ collection, key, value }) {
   check(!attempt(() => checkKey(collection, key)).reason, "record_key");
-  check(!attempt(() => checkValue(collection, value)).reason, "record_value");
+  const fields = decode(value, { maxBytes: MAX_VALUE_BYTES });
+  check(!attempt(() => checkValue(collection, fields)).reason, "record_value");
 }

@@ -86,16 +86,13 @@ export class Session {
     const { current } = new IdentitySet(statements).resolve(member, this.recordedIdOf(member));
     this.remote = { member, instance, statements, key: current.key };
     this.state = "proof";
-    if (this.role === "listener") {
-      this.#sendHello();
-      this.#sendAuth();
-    }
+    if (this.role === "listener") this.#sendHello();
+    this.#sendAuth();
   }
 
   #receiveAuth({ signature }) {
     const remoteRole = this.role === "dialer" ? "listener" : "dialer";
     verify(this.remote.key, signature, this.#signingInput(remoteRole));
-    if (this.role === "dialer") this.#sendAuth();
     this.state = "open";
   }
 

@@ -23,7 +23,7 @@ export const array = shape(Array.isArray);
 export const bytes = shape(Buffer.isBuffer);
 export const bool = shape((value) => typeof value === "boolean");
 export const int = (min, max) => where(shape(isInteger), (value) => within(value, min, max));
-export const matching = (pattern) => where(string, (value) => pattern.test(value));
+export const matching = (pattern) => where(string, (value) => pattern.test(value), "wrong_shape");
 export const word = (...words) => where(string, (value) => words.includes(value));
 export const text = (min, max) => where(sizedString(min, max), (value) => !/\p{Cc}/u.test(value));
 export const lines = (min, max) => where(sizedString(min, max), (value) => !/(?![\t\n])\p{Cc}/u.test(value));

@@ -1,6 +1,6 @@
 /** Wire messages (§9.1, §9.6). */
 import { decode, isInteger } from "./encoding.mjs";
-import { attempt, check } from "./errors.mjs";
+import { check } from "./errors.mjs";
 import * as t from "./types.mjs";
 
 const MAX_MESSAGE_VALUES = 32768;
@@ -96,9 +96,7 @@ export const WIRE_ELEMENTS = {
 
 /** Return a message's number and named elements (§9.1.1), or its raw `elements` if §9.1 does not list it. */
 export function decodeWireMessage(data) {
-  const { value, reason } = attempt(() => decode(data, { canonical: false, maxValues: MAX_MESSAGE_VALUES }));
-  check(reason !== "forbidden_type" && reason !== "too_deep", "wrong_shape");
-  check(!reason, reason);
+  const value = decode(data, { canonical: false, maxValues: MAX_MESSAGE_VALUES });
   const [number, ...elements] = t.array(value);
   check(isInteger(number), "wrong_shape");
   if (!(number in WIRE_ELEMENTS)) return { number, elements };
