@@ -178,6 +178,10 @@ test-image: venv ## build and smoke-test the container image (requires root, deb
 vectors-check: venv ## fail if a test vector would change
 	$(BIN)/python -m tests.conformance.vectors.generate --check
 
+.PHONY: conformance
+conformance: $(VENV)/installed-runtime ## check any running node against the core specification (ARGS=--help)
+	@$(BIN)/python -m tests.conformance.live $(ARGS)
+
 .PHONY: model-check
 model-check: venv ## model-check the consensus rules (a minute; requires spin and gcc)
 	$(BIN)/python -m tests.conformance.model_check
