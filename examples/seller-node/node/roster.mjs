@@ -79,8 +79,11 @@ export class Roster extends EventEmitter {
     this.#nextRefresh = null;
     const announced = [...this.#announcers].flatMap((contact) => contact.endpoints);
     this.#announcers.clear();
-    const endpoints = new Set([...announced, ...this.endpoints().slice(0, ENDPOINTS_PER_REFRESH)]);
-    const requests = [...endpoints].map((endpoint) => this.fetchProof(endpoint));
+    const spares = this.endpoints();
+    const endpoints = new Set([...announced, ...spares.splice(0, ENDPOINTS_PER_REFRESH)]);
+    // Without a replacement for each endpoint that fails, a new member could be turned away (§9.2.6).
+    const ask = (endpoint) => this.fetchProof(endpoint).catch(() => spares.length > 0 && ask(spares.pop()));
+    const requests = [...endpoints].map(ask);
     // One slow or lying node must not hold up the caller.
     await Promise.race([Promise.allSettled(requests), sleep(MAX_REFRESH_WAIT_MS)]);
   }
