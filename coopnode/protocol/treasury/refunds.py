@@ -36,8 +36,8 @@ def compute_patronage(
 ) -> Patronage:
     """Total a year's fees without their tax.
 
-    *accounts* also covers all later months. *unpaid* is what each member owes for the year, and *net_shares* the part
-    of their fees that is not tax, by default 1.
+    *accounts* also covers the previous year and all later months. *unpaid* is what each member owes for the
+    year, and *net_shares* the part of their fees that is not tax, by default 1.
     """
     on_sales = Counter[bytes]()
     on_purchases = Counter[bytes]()
@@ -54,26 +54,35 @@ def compute_patronage(
 def _iter_fees_by_buyer(
     accounts: MemberAccounts, seller: bytes, year: int, currency: str
 ) -> Iterator[tuple[bytes, int, int]]:
-    """Yield (buyer, the year's fees, the part of them on the buyer's own purchases), less credits in later years."""
+    """Yield (buyer, the year's fees, the part of them on the buyer's own purchases). A credit counts with its sale."""
     keys_by_buyer = defaultdict(list)
     for key, entry in accounts[seller].items():
-        if key.currency == currency and key.month // 100 >= year and entry.sold.count:
+        if key.currency == currency and key.month // 100 >= year - 1 and entry.sold.count:
             keys_by_buyer[key.counterparty].append(key)
     for buyer, keys in keys_by_buyer.items():
-        fee_minor = own_fee_minor = later_minor = declared_minor = evident_minor = 0
+        fees = Counter[int]()
+        own_fees = Counter[int]()
+        later_minor = declared_minor = evident_minor = for_earlier_minor = 0
         for key in sorted(keys, key=lambda key: key.month):
             sold = accounts[seller][key].sold
-            if key.month // 100 == year:
+            sold_in = key.month // 100
+            if sold_in <= year:
                 entry = accounts.get(buyer, {}).get(AccountKey(key.month, currency, seller), NO_ENTRY)
                 bought = entry.bought if entry.bought.count and buyer != seller else NO_SALES
-                fee_minor += sold.fee_minor
-                own_fee_minor += min(sold.fee_minor - sold.guest_fee_minor, bought.fee_minor - bought.guest_fee_minor)
+                fees[sold_in] += sold.fee_minor
+                own_fees[sold_in] += min(
+                    sold.fee_minor - sold.guest_fee_minor, bought.fee_minor - bought.guest_fee_minor
+                )
+                for_earlier_minor += sold.late_credit_minor if sold.late_since_year < year == sold_in else 0
             else:
                 later_minor += sold.fee_minor
                 evident_minor = max(evident_minor, -later_minor)  # a net credit can only stem from an earlier year
                 declared_minor += sold.late_credit_minor if sold.late_since_year <= year else 0
         credit_minor = max(declared_minor, evident_minor)
-        yield buyer, fee_minor - credit_minor, own_fee_minor - credit_minor
+        # What has lowered the previous year's refund must not lower this one's too.
+        moved_minor = max(0, min(for_earlier_minor, fees[year - 1]))
+        own_moved_minor = max(0, moved_minor - max(0, fees[year - 1] - own_fees[year - 1]))
+        yield buyer, fees[year] + moved_minor - credit_minor, own_fees[year] + own_moved_minor - credit_minor
 
 
 def allocate_surplus(

@@ -122,6 +122,12 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
             months = [month for month in sold if month // 100 == year]
             fee = sum(sold[month][1] for month in months)
             own = sum(min(row[1] - row[4] for row in (sold[month], bought.get(month, [0] * 7))) for month in months)
+            before = [month for month in sold if month // 100 == year - 1]
+            old_fee = sum(sold[month][1] for month in before)
+            old_own = sum(min(row[1] - row[4] for row in (sold[month], bought.get(month, [0] * 7))) for month in before)
+            moved = max(0, min(old_fee, sum(sold[month][5] for month in months if sold[month][6] < year)))
+            fee += moved
+            own += max(0, moved - max(0, old_fee - old_own))
             total += max(0, fee - credit)
             on_purchases[buyer] += max(0, min(fee, own) - credit - unpaid) * net // gross
         on_sales[seller] = max(0, total - unpaid) * net // gross

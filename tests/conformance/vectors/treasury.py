@@ -173,6 +173,9 @@ def build_treasury_vectors() -> list[Vector]:
     add_patronage(
         "late credit", "it counts against 2026", "trade", replace(sale, late_credit_minor=30, late_since_year=2026)
     )
+    for name, minor in (("year of a late credit", 30), ("inflated late credit", 9_000)):
+        later = replace(sale, late_credit_minor=minor, late_since_year=2026)
+        add_patronage(name, "2027 gets back what 2026 has lost", "trade", later, year=2027, other_minor=0)
     add_patronage("undeclared late credit", "a net credit counts all the same", "trade", refund)
 
     def add_journal(name: str, description: str, *reversals: tuple[str, int]) -> None:

@@ -255,3 +255,9 @@ def test_colluding_keeper_and_buyer_earn_only_on_what_an_honest_seller_keeps(
     kept_minor = max(0, cash_minor) + sum(row.statement_minor for row in rows if not row.is_commission)
     assert 0 <= commission_minor <= min(1_000, max(0, kept_minor) // 10)
     assert commission_minor == 1_000 or events != [EVENTS[0]] or not is_billed, "a real sale earns its commission"
+
+
+def test_return_lowers_only_the_refund_for_the_year_of_its_sale() -> None:
+    later = Order(ANNA, BERT, 150_000, 1)
+    accounts = build_accounts([later, Order(ANNA, BERT, 50_000, return_years=(1,))])
+    assert allocate(accounts, "trade", year=YEAR + 1) == {ANNA: 1_500, BERT: 1_500}
