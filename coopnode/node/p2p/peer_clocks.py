@@ -8,14 +8,20 @@ from msgspec import Struct
 from coopnode.node.p2p.cut_off import LAST_CONTACT_KEY, count_other_members
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.state import grace_period
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobStatus
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 
 CHECK_INTERVAL_S = 1.0
 MIN_JUMP_MS = 60_000
 """A change of the wall clock against the monotonic one that counts as the clock being set."""
+CLOCK_SETTLING_MS = HOUR_MS
+"""How long a machine gets after the node's start to correct its clock."""
+MAX_UNCONFIRMED_MS = 90 * DAY_MS
+"""The longest gap since the last contact that is taken for the other members' absence, and not for a wrong clock."""
 _COMPARISON_KEY = "clock_comparison"
 
 
@@ -39,6 +45,15 @@ def get_comparison(tx: Transaction) -> ClockComparison:
     """Return the latest comparison by the running node."""
     data = tx.meta.get(_COMPARISON_KEY)
     return ClockComparison() if data is None else msgspec.msgpack.decode(data, type=ClockComparison)
+
+
+def can_run_timers(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether to act on this node's clock. A shop whose neighbors are all away cannot wait for theirs."""
+    if not context.is_clock_ahead():
+        return True
+    has_settled = context.env.monotonic_ms() >= context.started_ms + CLOCK_SETTLING_MS
+    is_plausible = context.env.now_ms() <= context.get_confirmed_time_ms() + MAX_UNCONFIRMED_MS
+    return has_settled and is_plausible and not get_comparison(tx).has_peers
 
 
 class ClockMonitor:

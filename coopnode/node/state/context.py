@@ -114,6 +114,7 @@ class NodeContext:
         """Monotonic time at which edits held back by our quota may be published."""
         self.consensus_due_ms: int | None = None
         """Monotonic time at which the consensus engine must run next."""
+        self.started_ms = env.monotonic_ms()
         self.peer_clock_base_ms: int | None = None
         """Added to the monotonic time, gives the time that the other members' clocks show. None if unknown."""
         self.exhausted_bucket = ""
@@ -286,7 +287,7 @@ class NodeContext:
         )
 
     def is_clock_ahead(self) -> bool:
-        """Return whether our clock is over a day ahead of what peers have confirmed. Nothing may expire meanwhile."""
+        """Return whether our clock is over a day ahead of what peers have confirmed."""
         base_ms = self.peer_clock_base_ms
         return base_ms is not None and self.env.now_ms() > base_ms + self.env.monotonic_ms() + DAY_MS
 

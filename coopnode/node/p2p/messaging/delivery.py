@@ -14,6 +14,7 @@ from contextlib import suppress
 from functools import partial
 
 from coopnode.common.features import get_index, get_modules
+from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.hooks import run_module_maintenance
 from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging import outbox, recovery, send_receive
@@ -335,7 +336,7 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
     if check_recovery_requests:
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
         node_started.run(tx, context)
-    if context.is_clock_ahead():
+    if not peer_clocks.can_run_timers(tx, context):
         return  # everything would expire, and that cannot be undone
     for kind in get_index("messages"):
         if tx.modules.needs_maintenance(send_receive.get_message_owner(kind)):
