@@ -26,6 +26,7 @@ from coopnode.modules.ownership.rpc_schemas import GetAnnualReport
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.messaging.delivery import run_message_maintenance
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
 from coopnode.shop.treasury.reports import compute_clawbacks, compute_refunds
@@ -253,6 +254,26 @@ def test_closing_names_a_member_who_was_off_at_the_years_end(year: TradingYear) 
     with pytest.raises(InvalidInputError, match=r"more sales to report: bert\."):
         year.run(COOP, CloseBooks, period="2027")
     assert year.run(COOP, CloseBooks, period="2027", incomplete=True)["warnings"] == []
+
+
+def test_year_has_the_goods_of_an_absent_seller_and_the_fee_that_accrued_unattended(year: TradingYear) -> None:
+    env = year.env
+    env.send_event("anna", order := env.buy(("PAN", 10)), "shipment")
+    env.net.offline.add("anna")
+    set_time(env, "2028-01-05T09:00Z")
+    assert year.ask_hledger("anna", "2027")["Expenses"] == 595
+    year.run("bert", CloseBooks, period="2027")
+    assert year.ask_hledger("bert", "2027")["Expenses"] == 10_000
+
+    env.net.offline.clear()
+    anna = env.net["anna"].context
+    anna.peer_clock_base_ms = 0
+    env.net.run_operation("anna", lambda tx, _: run_message_maintenance(tx, anna, check_recovery_requests=True))
+    assert year.get_annual_figures("2027")["fees"] == 595
+    env.send_event("anna", order, "invoice")
+    names = ("Expenses", "Assets:Input tax", "Liabilities")
+    balances = (year.ask_hledger("bert", period) for period in ("2027", "2028"))
+    assert [[row[name] for name in names] for row in balances] == [[10_000, 0, -10_000], [0, 1_900, -1_900]]
 
 
 @pytest.mark.parametrize("corrected", ["", "2027-12-05"])

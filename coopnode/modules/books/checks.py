@@ -56,11 +56,13 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
     if names := _join(books.undelivered):
         yield Message("Invoiced, but revenue only once you record the delivery: {names}.", names=names)
     if names := _join(books.unbilled_purchases):
-        yield Message("Purchases that are not in the books until the seller invoices them: {names}.", names=names)
+        yield Message("Purchases whose invoice or credit note you still lack: {names}.", names=names)
     accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
     if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
         yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)
-    if names := _join(f"{entry.party} {entry.description}" for entry in accrued if entry.is_purchase):
+    if names := _join(
+        f"{entry.party} {entry.description}" for entry in accrued if entry.is_purchase and not entry.order
+    ):
         yield Message("Fees and commissions without input tax, because you have no invoice yet: {names}.", names=names)
     names = _join(entry.order for entry in period.select(books.entries) if entry.type == "advance")
     if names and books.country not in {*TAXED_ON_PAYMENT, "US"} and not load_invoice_settings(tx).advance_tax:

@@ -22,11 +22,13 @@ from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.shop.ledger import hooks, taxes
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.ledger.saved_entries import iter_saved_entries
 from coopnode.shop.orders import customer_accounts, loading
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import status, write_offs
 from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.journal_books import ACCRUAL
 
 _ALL_ROWS = 2**31 - 1
 
@@ -65,13 +67,12 @@ class ShopBooks:
 
     def _book(self, entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
         """Return what these entries add to the closed ones."""
-        settings = self._settings
-        registered_in = None if settings.exemption_reason else self.country
-        entries = [
-            replace(entry, deducts_tax=entry.is_purchase and (entry.country or self.country) == registered_in)
-            for entry in entries
-        ]
+        entries = list(map(self._mark_deduction, entries))
         return self.closed.list_changes((*entries, *taxes.iter_postponed_input_tax(entries)))
+
+    def _mark_deduction(self, entry: LedgerEntry) -> LedgerEntry:
+        registered_in = None if self._settings.exemption_reason else self.country
+        return replace(entry, deducts_tax=entry.is_purchase and (entry.country or self.country) == registered_in)
 
     def _iter_other_entries(self) -> Iterator[LedgerEntry]:
         yield from self._iter_prepaid_entries()
@@ -122,7 +123,9 @@ class ShopBooks:
         else:
             invoiced = delivered
         entries = self._book(invoiced)
-        if not base.is_purchase:
+        if base.is_purchase:
+            entries += self._book(self._iter_accrued_purchases(order, base, closed))
+        else:
             entries += self._iter_adjustments(row, order, base, closed + entries)
         if closed or invoiced is not delivered:
             entries += adjustments.iter_deferrals(invoiced, delivered, closed, self.closed.open_day)
@@ -136,6 +139,22 @@ class ShopBooks:
         ):
             self.event_counts[row.thread_id] = _count_events(row)
         return entries
+
+    def _iter_accrued_purchases(
+        self, order: OrderState, base: LedgerEntry, closed: list[LedgerEntry]
+    ) -> Iterator[LedgerEntry]:
+        """Yield the cost of goods that are received but not invoiced. The invoice replaces it, and adds input tax."""
+        for at_ms, total in tax_dates.iter_uninvoiced(order, self._zone, self.read_ms):
+            day = to_date(at_ms, self._zone)
+            accrual = replace(
+                base, id=f"{base.order_id} {ACCRUAL}", type=ACCRUAL, day=day, document_day=day, sent_ms=at_ms
+            )
+            parts = (
+                self._mark_deduction(part)
+                for _, part in order_entries.iter_subtotals(order, total, accrual, self.country)
+            )
+            yield replace(accrual, net_minor=sum_postings(parts, Account.PURCHASES))
+        yield from (entry - entry for entry in closed if entry.type == ACCRUAL)  # undoes what is no longer missing
 
     def _iter_adjustments(
         self, row: OrderRow, order: OrderState, base: LedgerEntry, entries: list[LedgerEntry]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from datetime import date, tzinfo
 from itertools import takewhile
 from typing import NamedTuple
@@ -11,13 +12,15 @@ from typing import NamedTuple
 from coopnode.common.i18n import to_date
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import invoices
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
-from coopnode.shop.ledger.periods import ONE_DAY
+from coopnode.shop.ledger.periods import ONE_DAY, get_month, get_month_end
 from coopnode.shop.payments import status
 
 _CORRECTIONS = (
@@ -106,6 +109,17 @@ def find_missing_document(
     at_ms = max([max(supplies).at_ms, *(_get_credit_ms(order, note) for note in order.credit_notes)])
     fields: Json = {"booked_ms": at_ms, "includes_shipping": has_fee, **({"lines": rows} if rows else {})}
     return (OrderEventKind.INVOICE, fields) if to_date(at_ms, zone) <= last_day else None
+
+
+def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tuple[int, OrderTotal]]:
+    """Yield the time and the total of each invoice that is missing for a month's deliveries."""
+    for month in sorted({get_month(to_date(part.at_ms, zone)) for part in _iter_supplies(order)}):
+        match find_missing_document(order, get_month_end(month), zone, now_ms):
+            case OrderEventKind.INVOICE, fields:
+                body = {**fields, "number": f"\0{month}", "issued_ms": now_ms}  # No real invoice has this number.
+                with suppress(ProtocolError):
+                    order = invoices.apply_invoice(order, body, b"")
+                    yield fields["booked_ms"], order.invoices[-1].total
 
 
 def _use_up(available: deque[DatedQuantity], wanted: DatedQuantity) -> list[DatedQuantity]:

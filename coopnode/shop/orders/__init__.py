@@ -43,7 +43,7 @@ MANIFEST = Manifest(
         "email_blocks",
     ],
     hooks={
-        "node_hooks": ["count_sales", "find_order"],
+        "node_hooks": ["count_sales", "find_order", "node_started"],
         "merging": ["merge_orders"],
         "repair": ["schedule_reprocessing"],
     },

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.hooks import OrderReference
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderFilter, OrderTable
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 
 
 @hooks.find_order.implement
@@ -25,3 +28,12 @@ def count_sales(
     """Count the matching orders on the seller's side."""
     order_filter = OrderFilter(OrderSide.SELLER, updated_since_ms=updated_since_ms, needs_action=needs_action)
     return tx.table(OrderTable).count(order_filter, limit)
+
+
+@hooks.node_started.implement
+def node_started(tx: Transaction, context: NodeContext) -> None:
+    """Report the sales that the treasurer may be waiting for."""
+    if tx.messages.list_due_timers(context.env.now_ms(), 1) or tx.table(TreasurySaleTable).list_unpublished_accounts():
+        from coopnode.shop.orders import treasury_reporting
+
+        treasury_reporting.catch_up(MessageBox(tx, context))

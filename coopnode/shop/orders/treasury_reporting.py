@@ -6,11 +6,11 @@ sales cannot be observed in real time. The exception is a total that the other m
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
 
 from coopnode.node.governance import parameter_history
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -22,11 +22,15 @@ from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales, sales_reports
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
+from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 
+MAX_DUE_ORDERS = 2_000
+"""Bounds the time to catch up. The orders' own timers record the rest."""
 PUBLISH_INTERVAL_MS = 3_600_000
 LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 """`meta` key for the time of the last publication."""
@@ -34,11 +38,30 @@ LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 
 def record_order_sales(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Record the sales and returns that an order has produced so far."""
-    now_ms = context.env.now_ms()
-    fee_at = partial(get_lowest_fee_bp, tx, context)
     if order.number:
-        order_sales = sales.derive_order_sales(thread_id, order, fee_at, now_ms)
-        save_sales(tx, context, thread_id, [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)])
+        save_sales(tx, context, thread_id, _derive_sales(tx, context, thread_id, order))
+
+
+def _derive_sales(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[RecognizedSale]:
+    now_ms = context.env.now_ms()
+    order_sales = sales.derive_order_sales(thread_id, order, partial(get_lowest_fee_bp, tx, context), now_ms)
+    return [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)]
+
+
+def _iter_due_orders(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, OrderState]]:
+    """Yield the orders whose fee may have accrued unrecorded, because the node was off or unsure of its clock."""
+    for thread_id, kind in tx.messages.list_due_timers(context.env.now_ms(), MAX_DUE_ORDERS):
+        if kind == ORDER_MESSAGE_KIND and (order := reduce_thread(load_thread(tx, thread_id))) and order.number:
+            yield thread_id, order
+
+
+def catch_up(mailbox: MessageBox) -> None:
+    """Record and publish the sales that have accrued while the node was off. Nothing expires by this."""
+    if mailbox.can_auto_reply:
+        with mailbox.isolate(ORDER_MESSAGE_KIND, part="sales totals"):
+            for thread_id, order in _iter_due_orders(mailbox.tx, mailbox.context):
+                record_order_sales(mailbox.tx, mailbox.context, thread_id, order)
+            publish_accounts(mailbox)
 
 
 def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
@@ -96,10 +119,29 @@ def publish_accounts(mailbox: MessageBox) -> None:
         own_records.publish_records(tx, mailbox.context, rows)
 
 
-def build_own_entry(tx: Transaction, own_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry:
-    """Total this member's recorded sales and purchases for one account, published or not."""
+def build_unpublished_entries(
+    tx: Transaction, context: NodeContext
+) -> dict[sales_reports.AccountKey, sales_reports.AccountEntry]:
+    """Return this member's totals that are ahead of their published ones. Read-only."""
+    coop = context.require_coop()
+    due = [
+        sale
+        for thread_id, order in _iter_due_orders(tx, context)
+        for sale in _derive_sales(tx, context, thread_id, order)
+        if not coop.genesis.predecessors or _is_after_admission(sale, coop.state)
+    ]
+    keys = {sales_reports.AccountKey(*account) for account in tx.table(TreasurySaleTable).list_unpublished_accounts()}
+    keys.update(sales_reports.build_account(context.member_id, due))
+    return {key: build_own_entry(tx, context.member_id, key, due) for key in keys}
+
+
+def build_own_entry(
+    tx: Transaction, own_id: bytes, key: sales_reports.AccountKey, due: Iterable[RecognizedSale] = ()
+) -> sales_reports.AccountEntry:
+    """Total this member's recorded sales and purchases for one account, published or not, and those that are *due*."""
     rows = tx.table(TreasurySaleTable).list_by_account(key.month, key.currency, key.counterparty)
-    return sales_reports.build_account(own_id, (sale for _, sale in rows)).get(key, sales_reports.NO_ENTRY)
+    by_id = {sale.sale_id: sale for _, sale in rows} | {sale.sale_id: sale for sale in due}
+    return sales_reports.build_account(own_id, by_id.values()).get(key, sales_reports.NO_ENTRY)
 
 
 def _load_new_claim(tx: Transaction, own_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry | None:

@@ -143,7 +143,7 @@ class CoopBooks(JournalBooks):
     @cached_property
     def _trades(self) -> TradeSnapshot:
         trades = TradeSnapshot(self._tx, self._context.require_coop())
-        return trades.add_unpublished_sales(self._context.member_id).apply_audits()
+        return trades.add_unpublished_sales(self._context).apply_audits()
 
     @cached_property
     def _lacking_members(self) -> set[bytes]:

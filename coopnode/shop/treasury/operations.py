@@ -163,7 +163,7 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     if request.period or report.statements or (report.is_treasurer and report.currencies):
         return report
     # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
-    trades = TradeSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id)
+    trades = TradeSnapshot(tx, context.require_coop()).add_unpublished_sales(context)
     fees = trades.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
     divisions = filter(None, (entry.division for entry in reports.load_journal(tx, context).valid_entries))
     for month in sorted({key[0] for key in fees} | {to_month(division.at_ms) for division in divisions}):

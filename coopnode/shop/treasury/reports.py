@@ -81,7 +81,7 @@ def compute_refunds(
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
-    trades = TradeSnapshot(tx, coop).apply_audits()
+    trades = TradeSnapshot(tx, coop).add_unpublished_sales(context).apply_audits()
     members = set(coop.state.current)
     fees_paid = journal.sum_paid_fees(entries, currency, period.first, period.last)
     if paid_ms is not None:
@@ -108,7 +108,9 @@ def compute_refunds(
         int(net_shares.get(payer, 1) * fees_paid[payer]) for payer in fees_paid.keys() - accounts.keys() - members
     )
     return refunds.allocate_surplus(
-        refunds.compute_patronage(accounts, year, currency, unpaid, net_shares),
+        refunds.compute_patronage(
+            trades.get_accounts(AccountingPeriod(period.first - 100, last_month)), year, currency, unpaid, net_shares
+        ),
         other_minor,
         members,
         basis,

@@ -33,8 +33,7 @@ from coopnode.protocol.treasury.sales_reports import (
     MonthlyTotalsRow,
     TradeKey,
 )
-from coopnode.shop.orders.treasury_reporting import build_own_entry
-from coopnode.shop.treasury.tables.sales import TreasurySaleTable
+from coopnode.shop.orders.treasury_reporting import build_unpublished_entries
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 
 MemberAccount = dict[AccountKey, AccountEntry]
@@ -132,13 +131,11 @@ class TradeSnapshot:
         """Return whether the seller's and the buyer's report of a trade differ."""
         return trade[2] != trade[3] and sales_reports.is_disputed(*self._get_reports(trade))
 
-    def add_unpublished_sales(self, own_id: bytes) -> TradeSnapshot:
+    def add_unpublished_sales(self, context: NodeContext) -> TradeSnapshot:
         """Count this member's trades that are not published yet, without disputing them. Do not `save` afterward."""
-        keys = [AccountKey(*account) for account in self._tx.table(TreasurySaleTable).list_unpublished_accounts()]
-        entries = {key: build_own_entry(self._tx, own_id, key) for key in keys}
-        if entries:
+        if entries := build_unpublished_entries(self._tx, context):
             disputed = set(self.list_disputed_trades(AccountingPeriod(0, 999_912)))
-            self._override_entries(own_id, entries)
+            self._override_entries(context.member_id, entries)
             self._discrepancies = {trade: flag and trade in disputed for trade, flag in self._discrepancies.items()}
         return self
 

@@ -44,7 +44,7 @@ class TreasuryReport:
         self._period = period
         self._catalog = CatalogReader(tx, context)
         coop = context.require_coop()
-        trades = TradeSnapshot(tx, coop).add_unpublished_sales(context.member_id)
+        trades = TradeSnapshot(tx, coop).add_unpublished_sales(context)
         self._reconciliation = trades.apply_audits().reconcile(period)
         self._payouts = PayoutCheck(tx, context)
         self._books = self._payouts.books

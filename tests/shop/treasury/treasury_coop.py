@@ -53,7 +53,7 @@ def publish_all_accounts(transport: FakeTransport) -> None:
 
 def write_accounts(tx: Transaction, context: NodeContext) -> None:
     box = MessageBox(tx, context)
-    treasury_reporting.publish_accounts(box)
+    treasury_reporting.catch_up(box)
 
 
 def appoint_treasurer(net: InMemoryCoop, name: str, until_ms: int = 2**50) -> None:
