@@ -41,6 +41,7 @@ MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
 MIN_PRICE_PER_GRAM_MINOR = 10
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
+_ALPHANUMERIC = re.compile(r"\w+")
 _WORD = re.compile(r"[^\W\d]{3,}")
 _IMPLAUSIBLE_PARTS = b"\xabprice_minor\0", b"\xa3GRM", b"\xa3MLT"
 """A zero price and the tiny units, as they appear in an encoded listing."""
@@ -84,7 +85,7 @@ class _Finding(Enum):
     SIMILAR_SKU = Message(
         "A SKU in the file is nearly the same as that of an existing product, which would not be updated."
     )
-    OTHER_PRODUCT = Message("A product would get an unrelated name and another price. Is the right column the SKU?")
+    OTHER_PRODUCT = Message("A product would get another name and price. Is it really the same product?")
     NAMESAKE = Message("A product would change that only its position in the file tells from another of that name.")
     PRICE_JUMP = Message("A price would triple or fall to a third.")
     PRICE_FALL = Message("Most prices would fall by a quarter or more. Are these your cost prices?")
@@ -295,11 +296,14 @@ class ImportDiff:
                 self._first_findings[finding] = _describe_example(sku, old_text, new_text)
 
     def _check_identity(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
-        """Notice a second list that numbers its rows from 1 again."""
+        """Notice a second list that numbers its rows from 1 again, and names that give the same SKU: "+1.5", "-1.5"."""
         if before["title"] == after["title"] or before.get("price_minor") == after.get("price_minor"):
             return
-        old_words, new_words = (set(_WORD.findall(listing["title"].casefold())) for listing in (before, after))
-        if old_words.isdisjoint(new_words) and self._count_finding(_Finding.OTHER_PRODUCT):
+        old = before["title"].casefold()
+        new = after["title"].casefold()
+        is_unrelated = set(_WORD.findall(old)).isdisjoint(_WORD.findall(new))
+        differs_in_signs = _ALPHANUMERIC.findall(old) == _ALPHANUMERIC.findall(new)
+        if old != new and (is_unrelated or differs_in_signs) and self._count_finding(_Finding.OTHER_PRODUCT):
             self._first_findings[_Finding.OTHER_PRODUCT] = _describe_example(sku, before["title"], after["title"])
 
     def _check_size(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:

@@ -53,6 +53,7 @@ _MINUS = "-\u2212"
 """Minus signs, which mark negative (oversold) stock. Such stock is imported as zero."""
 _ROUNDED_SKU = re.compile(r"\d[.,]\d+E\+\d\d")
 _PRICE_WITH_UNIT = re.compile(
+    r"(?!\d/\d\d?\D)"  # "1/4 W" is a fraction from another column
     r"(?P<price>\D{0,4}[\d.,]{1,15}\D{0,4}?)(?: ?/ ?| (?:per|pro|je|par|le|la) | (?=each$))"
     r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})"
 )

@@ -125,6 +125,7 @@ def test_second_list_with_the_same_numbers_asks_before_replacing_products(net: I
     (question,) = shop.import_text("sku,title,price\n1,Honey 250 g,4\n").questions
     assert "from Tea 250 g to Honey 250 g" in str(question)
     assert shop.import_text("sku,title,price\n1,Black tea,4\n").is_imported
+    assert "the same product?" in str(shop.import_text("sku,title,price\n1,Black tea+,5\n").questions[0])
 
 
 def test_fractions_of_a_cent_can_be_kept_and_can_end(net: InMemoryCoop) -> None:
@@ -137,3 +138,14 @@ def test_fractions_of_a_cent_can_be_kept_and_can_end(net: InMemoryCoop) -> None:
     assert shop.import_text("Name,Price\nScrew,0.03\n").is_imported
     screw = shop.get_listings()["screw"]
     assert (screw["price_minor"], screw.get("base_quantity")) == (3, None)
+
+
+def test_skipped_heading_hides_no_product_of_the_table_beside_it(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"Name,Price,Other,Cost\nTEAS,,Jam,3\nMint,2,Oil,9\n")
+    grid.correct({"step": "skip", "rows": "2"})
+    assert list_offers(grid.correct({"column-2": "title", "column-3": "price"})) == ["Jam 3.00 EUR", "Oil 9.00 EUR"]
+
+
+def test_fraction_is_no_price_per_unit(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Name,Price\nResistor,1/4 W\nTea,3/100 g\n").correct({})
+    assert [group.example.number for group in view.groups] == [2]

@@ -31,6 +31,11 @@ def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, 
     if "remove" in form:
         _require((position := parse_index(form["remove"])) < len(steps))
         del steps[position]
+    if (names := table.recipe.find_columns(*target.name_fields)) and set(names).isdisjoint(
+        recipe.find_columns(*target.name_fields)
+    ):
+        # Other columns may be another table beside the first, whose rows nobody has chosen to skip.
+        steps = [step for step in steps if not isinstance(step, SkipRows)]
     if "step" in form:
         if len(steps) >= MAX_STEPS:
             raise InvalidInputError("This file has too many corrections. Remove some, or correct the file itself.")
