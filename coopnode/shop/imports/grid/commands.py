@@ -35,7 +35,7 @@ def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, 
         recipe.find_columns(*target.name_fields)
     ):
         # Other columns may be another table beside the first, whose rows nobody has chosen to skip.
-        steps = [step for step in steps if not isinstance(step, SkipRows)]
+        steps = [step for step in steps if not isinstance(step, recipes.SkipRows)]
     if "step" in form:
         if len(steps) >= MAX_STEPS:
             raise InvalidInputError("This file has too many corrections. Remove some, or correct the file itself.")
