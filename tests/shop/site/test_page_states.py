@@ -162,9 +162,11 @@ async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironmen
         assert "coopnode " not in re.sub(r"<[^>]*>", "", pages["/admin"]), "no shell commands on the dashboard"
         routes = {route.resource.canonical for route in create_app(node.node).router.routes() if route.resource}
         assert len({url.partition("?")[0] for url in pages} & routes) > 30
-        for role in set(Role) - {Role.OWNER}:
-            session = await log_in_as(node, role)
-            html = "".join((await crawl(session, "/admin")).values())
+        sessions = {role: await log_in_as(node, role) for role in Role if role is not Role.OWNER}
+        # All look before anyone submits a form, which may change the orders.
+        seen = {role: "".join((await crawl(session, "/admin")).values()) for role, session in sessions.items()}
+        for role, html in seen.items():
+            session = sessions[role]
             for target in sorted(set(re.findall(r'(?:method="post" |form)action="(/admin[^"#]*)', html))):
                 # Left out: forms with side effects, and those whose permission depends on their fields.
                 if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}$", target):
