@@ -67,7 +67,9 @@ async def test_mutated_search_answers_break_no_page(tmp_path: Path, monkeypatch:
                 listing,
                 *(f"/api/v1/{name}" for name in ("products", "listings", "suggestions", "categories")),
             ):
-                status, _ = await get(light, path, q=f"-x{number} nails")  # A new query each time avoids the caches.
+                # A new query each time avoids the caches.
+                query = {} if path.endswith("/categories") else {"q": f"-x{number} nails"}
+                status, _ = await get(light, path, **query)
                 assert status == 200, (path, lies[-1])
         monkeypatch.setattr(
             SearchService, "answer", lambda *arguments: replace(cast(Any, answer(*arguments)), currency="")

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 from functools import cache
 
 import msgspec.inspect
-from msgspec.inspect import CollectionType, Metadata, StructType, Type, UnionType
+from msgspec.inspect import CollectionType, DictType, Metadata, StructType, Type, UnionType
 
 from coopnode.common.errors import InvalidInputError
 
@@ -46,6 +46,9 @@ def _check_value(value: object, info: Type, path: str) -> None:
         case CollectionType(item_type=item_type), list(items):
             for index, item in enumerate(items):
                 _check_value(item, item_type, f"{path.removesuffix('.')}[{index}].")
+        case DictType(value_type=item_type), dict(entries):
+            for key, item in entries.items():
+                _check_value(item, item_type, f"{path}{key[:_MAX_SHOWN_CHARS]}.")
         case StructType(fields=fields, tag_field=None), dict(entries):
             types = {field.encode_name: field.type for field in fields}
             require_known_names(entries, types, path)
