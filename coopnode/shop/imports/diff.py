@@ -42,7 +42,8 @@ MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 MIN_PRICE_PER_GRAM_MINOR = 10
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
 _ALPHANUMERIC = re.compile(r"\w+")
-_WORD = re.compile(r"[^\W\d]{3,}")
+_WORD_START = re.compile(r"\b[^\W\d]{3}")
+"""Relates "Oats" to "Oat flakes"."""
 _IMPLAUSIBLE_PARTS = b"\xabprice_minor\0", b"\xa3GRM", b"\xa3MLT"
 """A zero price and the tiny units, as they appear in an encoded listing."""
 
@@ -301,7 +302,7 @@ class ImportDiff:
             return
         old = before["title"].casefold()
         new = after["title"].casefold()
-        is_unrelated = set(_WORD.findall(old)).isdisjoint(_WORD.findall(new))
+        is_unrelated = set(_WORD_START.findall(old)).isdisjoint(_WORD_START.findall(new))
         differs_in_signs = _ALPHANUMERIC.findall(old) == _ALPHANUMERIC.findall(new)
         if old != new and (is_unrelated or differs_in_signs) and self._count_finding(_Finding.OTHER_PRODUCT):
             self._first_findings[_Finding.OTHER_PRODUCT] = _describe_example(sku, before["title"], after["title"])
