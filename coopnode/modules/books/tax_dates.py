@@ -7,13 +7,14 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import date, tzinfo
 from itertools import takewhile
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from coopnode.common.i18n import to_date
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import invoices
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import OrderTotal
@@ -118,7 +119,7 @@ def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tu
             case OrderEventKind.INVOICE, fields:
                 body = {**fields, "number": f"\0{month}", "issued_ms": now_ms}  # No real invoice has this number.
                 with suppress(ProtocolError):
-                    order = invoices.apply_invoice(order, body, b"")
+                    order = invoices.apply_invoice(order, cast(EventBody, body), b"")
                     yield fields["booked_ms"], order.invoices[-1].total
 
 

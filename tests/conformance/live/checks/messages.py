@@ -8,7 +8,7 @@ from tests.conformance.live.buyer import Buyer
 from tests.conformance.live.checks import check
 from tests.conformance.live.coop import FETCH, MAX_BYTES, MESSAGES
 from tests.conformance.live.expectations import expect, wait_for
-from tests.conformance.live.members import DAY_MS, Member, corrupt, get_id, now_ms
+from tests.conformance.live.members import DAY_MS, corrupt, get_id, now_ms
 from tests.conformance.live.node import NodeUnderTest
 from tests.conformance.reference.encoding import encode_canonical, sha256
 from tests.conformance.reference.messaging import compute_thread
