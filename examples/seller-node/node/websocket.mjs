@@ -61,7 +61,8 @@ class WebSocket {
 
   close() {
     this.send(bigEndian(1000, 2), Opcode.CLOSE);
-    this.#socket.destroySoon();
+    // Closing both directions would answer the peer's next write with a reset, which discards our last message.
+    this.#socket.end();
     setTimeout(() => this.#socket.destroy(), CLOSE_TIMEOUT_MS).unref();
   }
 
