@@ -52,7 +52,7 @@ def iter_advances(
 
     *booked* has the sale's entries in its currency, closed ones included. *base* has the seller's country.
     """
-    held = [entry for entry in booked if entry.account is Account.ADVANCES]
+    adjusted = [entry for entry in booked if entry.account is Account.ADVANCES]
     sales = [entry for entry in booked if entry.is_sale]
     event_days = [to_date(event.message.sent_at_ms, rules.zone) for event in order.history]
     days = sorted(max(open_day, day) for day in (*event_days, *(entry.day for entry in sales)))
@@ -65,10 +65,10 @@ def iter_advances(
             unsupplied = _sum_by_tax(_as_advance(entry, rules) for entry in charges)
             target = _take(unsupplied, paid_minor)
         day = max((entry.day for entry in until if get_month(entry.day) == get_month(last_day)), default=last_day)
-        for change in _sum_by_tax((*target, *(-entry for entry in held))):
+        for change in _sum_by_tax((*target, *(-entry for entry in adjusted))):
             kind = "advance" if change.gross_minor > 0 else "advance_cleared"
-            held.append(_build_adjustment(change, kind, Account.ADVANCES, max(day, open_day)))
-            yield held[-1]
+            adjusted.append(_build_adjustment(change, kind, Account.ADVANCES, max(day, open_day)))
+            yield adjusted[-1]
 
 
 def iter_deferrals(
@@ -78,9 +78,9 @@ def iter_deferrals(
 
     *invoiced* and *delivered* are the same entries of an order, on their tax dates and on the days of delivery.
     """
-    held = (entry for entry in closed if entry.type == _DEFERRAL)
+    adjusted = (entry for entry in closed if entry.type == _DEFERRAL)
     by_month = defaultdict(list)
-    for entry in (*delivered, *(-entry for entry in (*invoiced, *held))):
+    for entry in (*delivered, *(-entry for entry in (*invoiced, *adjusted))):
         if entry.net_minor:
             by_month[get_month(max(entry.day, open_day))].append(entry)
     for entries in by_month.values():
@@ -96,31 +96,31 @@ def iter_late_payments(
     order: OrderState, closed_at: int, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date
 ) -> Iterator[LedgerEntry]:
     """Yield the recoveries of a debt that release 0.3 closed as a return, with the event at index *closed_at*."""
-    held = [entry for entry in booked if entry.account is Account.RECOVERED]
+    adjusted = [entry for entry in booked if entry.account is Account.RECOVERED]
     sales = [entry for entry in booked if entry.is_sale]
     lost = _sum_by_tax(_list_agreed(order, closed_at, base))
     for day in sorted({max(open_day, entry.day) for entry in sales}):
         recovered = _take(lost, -_get_debt_minor(entry for entry in sales if entry.day <= day))
-        for change in _sum_by_tax((*recovered, *(-entry for entry in held))):
-            held.append(_build_adjustment(change, "recovery", Account.RECOVERED, day))
-            yield held[-1]
+        for change in _sum_by_tax((*recovered, *(-entry for entry in adjusted))):
+            adjusted.append(_build_adjustment(change, "recovery", Account.RECOVERED, day))
+            yield adjusted[-1]
 
 
 def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date) -> Iterator[LedgerEntry]:
     """Yield the entries that keep a sale's debt out of the receivables from a day on, which must be open."""
-    held = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
+    adjusted = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
     sales = [entry for entry in booked if entry.is_sale]
     for day in sorted({max(first_day, entry.day) for entry in sales}):
         until = [entry for entry in sales if entry.day <= day]
         stages = [(until, "write_off", Account.BAD_DEBTS)]
-        if held:  # Only money is a recovery, not a credit note of the same day.
+        if adjusted:  # Only money is a recovery, not a credit note of the same day.
             unpaid = [entry for entry in until if entry.day < day or entry.paid_minor <= 0]
             stages = [(unpaid, "write_off", Account.BAD_DEBTS), (until, "recovery", Account.RECOVERED)]
         for entries, kind, account in stages:
             lost = _take(_sum_by_tax(entries), max(0, _get_debt_minor(entries)))
-            for change in _sum_by_tax(-entry for entry in (*lost, *held)):
-                held.append(_build_adjustment(change, kind, account, day))
-                yield held[-1]
+            for change in _sum_by_tax(-entry for entry in (*lost, *adjusted)):
+                adjusted.append(_build_adjustment(change, kind, account, day))
+                yield adjusted[-1]
 
 
 def _get_debt_minor(entries: Iterable[LedgerEntry]) -> int:

@@ -30,7 +30,7 @@ _MAX_NAMED = 10
 
 
 def iter_shop_blockers(tx: Transaction, context: NodeContext, books: ShopBooks) -> Iterator[Message]:
-    """Yield what prevents closing. The shop can mend all of it without another member."""
+    """Yield what prevents closing. The shop can fix all of it without another member."""
     if books.undocumented:
         yield Message(
             "Orders that are not fully in the books: {count} ({names}). Issue their missing documents.",

@@ -260,7 +260,7 @@ def _assign_by_values(columns: list[_Column]) -> dict[str, str]:
 
 
 def _check_quantity(columns: list[_Column], *, is_native: bool) -> dict[str, str]:
-    """Doubt a mere "quantity", which may be the stock, the size of a pack or what somebody has ordered."""
+    """Doubt a mere "quantity", which may be the stock, the size of a pack or an ordered amount."""
     quantity = _find(columns, "quantity")
     unit = _find(columns, "unit")
     if not quantity or column_names.STOCK_NAME.search(quantity.words) or (is_native and quantity.words == "quantity"):

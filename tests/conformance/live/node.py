@@ -26,7 +26,7 @@ MEMBERS_PER_BLOCK = 12
 
 @dataclass(frozen=True)
 class Operator:
-    """What the checks need from whoever runs the node."""
+    """What the checks need from the operator of the node."""
 
     join: Callable[[str], Awaitable[object]]
     """Called with the invitation code."""

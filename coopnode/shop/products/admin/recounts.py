@@ -23,7 +23,7 @@ def find_recounts(
     shown_at_ms: int | None,
     shown_unpacked: Mapping[str, int] | None = None,
 ) -> dict[str, Message]:
-    """Return what to ask, by SKU. If one count is in doubt, the form starts anew, so all that moved are named."""
+    """Return what to ask, by SKU. If one count is in doubt, the form starts again, so all that moved are named."""
     if shown_at_ms is None:
         return {}
     unpacked = sum_unpacked_milli(tx, list(shown_unpacked)) if shown_unpacked else None
