@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import AsyncIterator
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
@@ -22,7 +23,7 @@ from tests.browser.group_buy_steps import reload_until, set_share
 from tests.browser.login import log_in_seller
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.shop_network import ShopNetwork
-from tests.shop.imports.sample_files import EXAMPLES
+from tests.shop.imports.sample_files import EXAMPLES, SHARED
 from tests.shop.treasury.treasury_coop import write_accounts
 from tests.support.buyer_browser import enable_email, take_emails
 from tests.support.order_environment import INVOICE_SETTINGS
@@ -35,15 +36,30 @@ pytestmark = [
 ]
 MEMBERS = ("Corner Shop", "Bakery", "Cafe", "Canteen", "Deli")
 # Cheese costs 18.00 a kilogram, and oats 1.35 from 24 bags, plus 7 % tax.
-PRICE_LIST = EXAMPLES / "price-list.bnn"
-DAY = "2026-03-01"
-REQUESTED = {"Bergkäse": ("1", "0.5", "0,5", "1", "1"), "Haferflocken": ("4", "2", "6", "4", "8")}
-HINT = "more for the next full case"
-DELIVERED = {"Bergkäse": "4.2", "Haferflocken": "12"}
-ORDER_ROW = "Haferflocken,4,24,"
-NET_TOTAL = "91.80"
-BILLS = ("11.56", "14.44", "23.11", "26.00")
-REBATES = ("705.88", "352.94", "441.18", "705.88", "794.12")  # for 21.60, 10.80, 13.50, 21.60 and 24.30
+BNN = SimpleNamespace(
+    price_list=EXAMPLES / "price-list.bnn",
+    day="2026-03-01",
+    requested={"Bergkäse": ("1", "0.5", "0,5", "1", "1"), "Haferflocken": ("4", "2", "6", "4", "8")},
+    hint="more for the next full case",
+    delivered={"Bergkäse": "4.2", "Haferflocken": "12"},
+    order_row="Haferflocken,4,24,",
+    net_total="91.80",
+    bills=("11.56", "14.44", "23.11", "26.00"),
+    rebates=("705.88", "352.94", "441.18", "705.88", "794.12"),  # for 21.60, 10.80, 13.50, 21.60 and 24.30
+)
+# Another program's catalog: a box costs 1,499.50 plus 19 % tax.
+BMECAT = SimpleNamespace(
+    price_list=SHARED / "bmecat12_new_catalog.xml",
+    day="2001-03-01",
+    requested={'Apple MacBook Pro 13"': ("4", "4", "4", "4", "8")},
+    hint="more for a price",
+    delivered={'Apple MacBook Pro 13"': "12"},
+    order_row=",35988.00,EUR",
+    net_total="17994.00",
+    bills=("3568.81", "3568.81", "3568.81", "7137.62"),
+    rebates=("500.00", "500.00", "500.00", "500.00", "1000.00"),
+)
+IF_PRESENT = pytest.mark.skipif(not BMECAT.price_list.exists(), reason="the external samples are not available")
 
 
 @pytest.fixture
@@ -75,7 +91,7 @@ def ask_hledger(journal: str, *query: str) -> Decimal:
     return Decimal(report.splitlines()[-1].split()[0])
 
 
-async def order_together(pages: list[Page]) -> None:
+async def order_together(pages: list[Page], story: SimpleNamespace) -> None:
     organizer = pages[0]
     await organizer.get_by_label("Supplier", exact=True).fill("Wholesale")
     await organizer.get_by_label("Email for purchase orders").fill("orders@example.org")
@@ -83,8 +99,8 @@ async def order_together(pages: list[Page]) -> None:
     await organizer.get_by_label("File", exact=True).set_input_files(unclear)
     await press(organizer, "Import price list")
     await expect(organizer.get_by_role("alert")).to_contain_text("read as including tax")
-    await organizer.get_by_label("File", exact=True).set_input_files(PRICE_LIST)
-    await organizer.get_by_label("Prices as of").fill(DAY)
+    await organizer.get_by_label("File", exact=True).set_input_files(story.price_list)
+    await organizer.get_by_label("Prices as of").fill(story.day)
     await organizer.get_by_label("Import despite the warnings").check()
     await press(organizer, "Import price list")
     await check_page(organizer, "round-imported")
@@ -94,19 +110,19 @@ async def order_together(pages: list[Page]) -> None:
     for index, page in enumerate(pages[1:], 1):
         await reload_until(page, page.get_by_role("link", name="Wholesale"))
         await page.get_by_role("link", name="Wholesale").click()
-        await set_share(page, {title: row[index] for title, row in REQUESTED.items()}, "Join group buy")
+        await set_share(page, {title: row[index] for title, row in story.requested.items()}, "Join group buy")
         await reload_until(organizer, organizer.get_by_text("· joined"), index)  # the order decides ties in rounding
-    await expect(organizer.get_by_text(HINT)).to_be_visible()
+    await expect(organizer.get_by_text(story.hint)).to_be_visible()
     await check_page(organizer, "round-open")
-    await set_share(organizer, {title: row[0] for title, row in REQUESTED.items()}, "Update share")
+    await set_share(organizer, {title: row[0] for title, row in story.requested.items()}, "Update share")
     await press(organizer, "Close now")
     await check_page(organizer, "round-closed")
 
 
-async def distribute(pages: list[Page], directory: Path) -> None:
+async def distribute(pages: list[Page], story: SimpleNamespace, directory: Path) -> None:
     organizer = pages[0]
     await check_page(organizer, "round-receiving")
-    for title, pieces in DELIVERED.items():
+    for title, pieces in story.delivered.items():
         await organizer.get_by_role("textbox", name=title).fill(pieces)
     await press(organizer, "Divide among members")
     await reload_until(organizer, organizer.get_by_text("· accepted ·"), 4)
@@ -115,7 +131,7 @@ async def distribute(pages: list[Page], directory: Path) -> None:
         await organizer.get_by_role("link", name="Distribution list (PDF)").click()
     await (await download.value).save_as(directory / "distribution.pdf")
     url = organizer.url
-    for page, name, bill in zip(pages[1:], MEMBERS[1:], BILLS, strict=True):
+    for page, name, bill in zip(pages[1:], MEMBERS[1:], story.bills, strict=True):
         await reload_until(page, page.get_by_text(f"Your share · €{Decimal(bill):,}"))
         await organizer.goto(url)
         await organizer.get_by_role("link", name=name).click()
@@ -130,21 +146,24 @@ async def distribute(pages: list[Page], directory: Path) -> None:
     await reload_until(organizer, organizer.get_by_text("· received ·"), 4)
 
 
-async def test_five_members_buy_from_a_wholesaler(browser: Browser, network: ShopNetwork, tmp_path: Path) -> None:
+@pytest.mark.parametrize("story", [BNN, pytest.param(BMECAT, marks=IF_PRESENT)], ids=["bnn", "bmecat"])
+async def test_five_members_buy_from_a_wholesaler(
+    browser: Browser, network: ShopNetwork, story: SimpleNamespace, tmp_path: Path
+) -> None:
     pages = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS]
     nodes = network.nodes
     for page, node in zip(pages, nodes, strict=True):
         await log_in_seller(page, node)
         await page.goto(f"{node.url}/admin/group-buys")
-    await order_together(pages)
+    await order_together(pages, story)
     enable_email(nodes[0])
     await press(pages[0], "Send purchase order")
     (email,) = await take_emails(nodes[0])
     pdf, table = (part.get_content() for part in email.iter_attachments())
     assert (email["To"], pdf[:5]) == ("orders@example.org", b"%PDF-")
-    assert ORDER_ROW in table
-    assert all(title in table for title in REQUESTED)
-    await distribute(pages, tmp_path)
+    assert story.order_row in table
+    assert all(title.replace('"', '""') in table for title in story.requested)
+    await distribute(pages, story, tmp_path)
     await pages[0].goto(f"{nodes[0].url}/admin/group-buys")
     await pages[0].get_by_label("Price list", exact=True).select_option("Wholesale")
     await press(pages[0], "Remove")
@@ -156,12 +175,12 @@ async def test_five_members_buy_from_a_wholesaler(browser: Browser, network: Sho
     await treasurer.execute(RecordJournalEntry("rebate", "3000", name="Wholesale"))
     await page.goto(f"{nodes[-1].url}/admin/ownership/rebates")
     await page.get_by_label("group buys of the year").fill(str(year))
-    await page.get_by_label("Total purchases").fill(NET_TOTAL)
+    await page.get_by_label("Total purchases").fill(story.net_total)
     await press(page, "Divide rebate")
     await expect(page.locator("main")).to_contain_text("as tax, deposits and freight")
     await page.get_by_label("checked the listed amounts").check()
     await press(page, "Divide rebate")
-    for page, node, name, rebate in zip(pages, nodes, MEMBERS, REBATES, strict=True):
+    for page, node, name, rebate in zip(pages, nodes, MEMBERS, story.rebates, strict=True):
         await page.goto(f"{node.url}/admin/ownership/rebates")
         await reload_until(page, page.get_by_role("row", name=name).get_by_text(f"{Decimal(rebate):,}"))
     await expect(page.get_by_role("row", name=f"Wholesale ({year})")).not_to_contain_text("report less")
@@ -171,8 +190,8 @@ async def test_five_members_buy_from_a_wholesaler(browser: Browser, network: Sho
         await node.node.write(lambda tx: tx.meta.set_int(LAST_PUBLISHED_KEY, 0))  # skip the hour between reports
         await node.node.write(write_accounts, node.node.context)
     period = f"{year}-{month:02}"
-    trade = [sum(map(Decimal, BILLS)), *(-Decimal(bill) for bill in BILLS)]
-    for node, name, rebate, traded in zip(nodes, MEMBERS, REBATES, trade, strict=True):
+    trade = [sum(map(Decimal, story.bills)), *(-Decimal(bill) for bill in story.bills)]
+    for node, name, rebate, traded in zip(nodes, MEMBERS, story.rebates, trade, strict=True):
         balance = Decimal(rebate) + traded
         member = node.node.context.member_id.hex()
         for reader in (node, nodes[-1]):

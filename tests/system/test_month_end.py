@@ -1,4 +1,4 @@
-"""A month of 150 orders on two nodes: hledger, the report, DATEV and the issued documents agree to the cent."""
+"""A month of 500 orders on two nodes: hledger, the report, DATEV and the issued documents agree to the cent."""
 
 from __future__ import annotations
 
@@ -91,12 +91,12 @@ def test_journal_report_and_documents_agree(tmp_path: Path) -> None:
     orders = []
     run(env, SetInvoiceSettings, tax_free_exports=True)
     run(env, SetDiscountCode, code="SPRING", percent="12.5")
-    for number in range(150):
-        if number == 110:
+    for number in range(500):
+        if number == 400:
             set_terms(env, credit_limit="100000", monthly_invoice=True)
             run(env, AddPrepaidCredit, customer="bert", amount="500")
-        orders.append(sell(env, rng, is_on_account=number >= 110))
-        env.net.clock.tick(280)
+        orders.append(sell(env, rng, is_on_account=number >= 400))
+        env.net.clock.tick(85)
     assert run(env, IssueMonthlyInvoice, customer="bert")["numbers"]
     set_time(env, "2027-04-02T09:00Z")
     complete(env)
