@@ -13,6 +13,7 @@ from coopnode.modules.assistants.permalinks import format_variant_id, parse_vari
 from coopnode.modules.assistants.schemas import CatalogLookup, CatalogRequest, CatalogSearch, ProductLookup
 from coopnode.node.catalog import product_details, variants
 from coopnode.node.catalog.categories.tree import parse_category_id
+from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, require_price, to_priced_record
 from coopnode.node.catalog.models import OfferHit, SearchQuery
 from coopnode.node.catalog.queries import CatalogReader
@@ -21,7 +22,6 @@ from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_ste
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.totals import compute_line_amount, is_tax_included
 from coopnode.shop.orders.quotes import build_lines
-from coopnode.shop.site.filters import get_image_path, get_listing_path
 
 MAX_SUMMARY_CHARS = 200
 _TERMS = frozenset(("tax_bp", "min_quantity", "price_tiers", "weight_tolerance_bp", "unit", "pack_milli", "brand"))

@@ -22,6 +22,7 @@ from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.punchout import carts, cxml_reader, cxml_writer, notices, oci, purchase_orders, service
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession, PurchaseOrder
 from coopnode.modules.punchout.service import TRANSFER_PATH
+from coopnode.node.catalog.listing_links import get_listing_path
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import DEFAULT_CSP, mark_no_store
@@ -37,7 +38,6 @@ from coopnode.shop.cart.models import ShoppingCart
 from coopnode.shop.cart.pages.cart import load_cart, save_cart
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.products.locations import look_up_location
-from coopnode.shop.site import filters
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import CART_PATH, render_page
 
@@ -152,7 +152,7 @@ class _PunchOutPages:
             item, *_others = carts.resolve_sellers(tx, self._node.context, session.items)
         except (PunchOutError, ValueError):
             return "/"
-        return filters.get_listing_path({"member": item.seller, "sku": item.part_id})
+        return get_listing_path({"member": item.seller, "sku": item.part_id})
 
     async def show_transfer(self, request: web.Request) -> web.Response:
         """Show the cart at net prices, with the forms that post it, or nothing, to the procurement system."""

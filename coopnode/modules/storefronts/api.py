@@ -6,6 +6,7 @@ As on the web pages, items that a storefront is not allowed to show are omitted.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from aiohttp import web
 from msgspec.structs import asdict
@@ -15,6 +16,8 @@ from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.rpc_schemas import StorefrontSectionView
 from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
+from coopnode.node.catalog.listing_links import add_links
+from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api.catalog import require_coop, respond_from_snapshot
 from coopnode.node.server.api.routing import bind_operation
@@ -46,7 +49,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             storefront = views.get_storefront(tx, node.context, member_id, key)
-            sections = views.resolve_sections(tx, node.context, catalog, storefront, dict)
+            sections = views.resolve_sections(tx, node.context, catalog, storefront, partial(add_links, catalog))
             return {**asdict(storefront), "sections": list(map(_format_section, sections))}
 
         return await respond_from_snapshot(node, cache, request, build)
@@ -55,7 +58,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(STOREFRONT, get_storefront)
 
 
-def _format_section(section: StorefrontSectionView[Json]) -> Json:
+def _format_section(section: StorefrontSectionView[ListingView]) -> Json:
     """Return the public fields of a storefront section, without commissions and hidden items."""
     items = [{"listing": item.listing, "quantity": item.quantity, "note": item.note} for item in section.items]
     return {name: getattr(section, name) for name in StorefrontSectionSchema.__struct_fields__} | {"items": items}

@@ -61,6 +61,8 @@ class ListingSearch(ForwardedSearch[models.ListingHits], tag="listings", frozen=
     text: str
     limit: _Limit
     offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET)]
+    query: models.SearchQuery | None = None
+    """Replaces `text` if there are filters or a sort order."""
 
 
 class SuggestionSearch(ForwardedSearch[list[str]], tag="suggestions", frozen=True):

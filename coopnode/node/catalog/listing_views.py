@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple, NotRequired, TypedDict, cast
 
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.schemas import ListingLinks
 from coopnode.node.catalog.search.ranking import ScoreComponent
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import ExactNumber
@@ -42,6 +43,7 @@ class ListingView(ListingDetails, total=False):
     state_root: str
     age_s: int
     images: list[str]
+    links: ListingLinks
     is_stale: bool
     absence: str
     """A `SellerAbsence` value, if the seller is away."""

@@ -101,6 +101,11 @@ class SearchQuery(Struct, frozen=True):
     is_lookup: bool = False
     """Whether the caller compares the best matches itself. Stock then does not count, and the total is of offers."""
 
+    @property
+    def is_text_only(self) -> bool:
+        """Whether nothing but the text is set."""
+        return self == SearchQuery(self.text)
+
 
 def parse_attributes(text: str) -> tuple[tuple[str, str], ...]:
     """Parse attribute filters as they are written in URLs: "Size:M|Color:Red"."""
@@ -209,3 +214,5 @@ class ListingHits:
 
     total: int
     hits: tuple[ListingHit, ...]
+    is_filtered: bool = False
+    """Confirms to a partial replica that its filters and sort order were applied. Release 0.3 ignores them."""

@@ -1,4 +1,4 @@
-"""API schemas for product search and offer comparison.
+"""API schemas for listing and product search, and for offer comparison.
 
 A filter that matches nothing gives an empty result, not an error.
 """
@@ -9,7 +9,16 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from coopnode.common.schemas import LAT_LON_PATTERN, MAX_LIMIT, ApiRequest, ApiResponse, Count, Flag, describe_field
+from coopnode.common.schemas import (
+    LAT_LON_PATTERN,
+    MAX_LIMIT,
+    MAX_OFFSET,
+    ApiRequest,
+    ApiResponse,
+    Count,
+    Flag,
+    describe_field,
+)
 from coopnode.node.catalog.schemas import CoverageSchema, ListingSchema, PriceSchema, QueryText
 
 MAX_PRICE = 10**15
@@ -32,7 +41,7 @@ class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
     within_m: (
         Annotated[int, Meta(ge=0, le=20_100_000, description="Maximum distance from `near`, in meters.")] | None
     ) = None
-    in_stock: Annotated[Flag, describe_field("1: only products that at least one seller has in stock.")] = 0
+    in_stock: Annotated[Flag, describe_field("1: only what is in stock. A large `total` is then an estimate.")] = 0
     criteria: Annotated[FilterText, describe_field("Comma-separated voted criteria that the seller must meet.")] = ""
     sort: Annotated[
         Literal["relevance", "price", "unit_price", "distance", "freshness"],
@@ -48,8 +57,8 @@ class ProductRequest(OfferFilterRequest, frozen=True, kw_only=True):
     ] = ""
 
 
-class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
-    """Product search parameters. All filters must match."""
+class CatalogFilterRequest(OfferFilterRequest, frozen=True, kw_only=True):
+    """The filters and sort orders of every search. All filters must match."""
 
     q: QueryText = ""
     category: Annotated[
@@ -70,6 +79,18 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     ] = ""
     unit_price_from: MilliMinorUnits | None = None
     unit_price_to: MilliMinorUnits | None = None
+
+
+class ListingSearchRequest(CatalogFilterRequest, frozen=True, kw_only=True):
+    """Listing search parameters."""
+
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of listings.")] = 20
+    offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET, description="Number of listings to skip.")] = 0
+
+
+class ProductSearchRequest(CatalogFilterRequest, frozen=True, kw_only=True):
+    """Product search parameters."""
+
     grouping: Annotated[
         Literal["similar", "codes", "none"],
         describe_field(
@@ -106,10 +127,18 @@ class OfferSchema(ApiResponse, frozen=True, kw_only=True):
     distance_m: Annotated[int | None, describe_field("Null if `near` was not given or the seller has no location.")]
 
 
+class ProductLinks(ApiResponse, frozen=True, kw_only=True):
+    """The addresses of all of a product's offers, relative to this site."""
+
+    page: Annotated[str, describe_field("For buyers.")]
+    offers: Annotated[str, describe_field("In this API.")]
+
+
 class ProductSchema(OfferSchema, frozen=True, kw_only=True):
     """A product, represented by its top offer."""
 
     id: ProductId
+    links: ProductLinks
     matched_by: Annotated[
         Literal["gtin", "mpn", "title"] | None,
         describe_field("How other offers were matched to this product; null if there is no basis for matching."),

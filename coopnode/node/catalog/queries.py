@@ -173,6 +173,7 @@ class CatalogReader:
         self._tx = tx
         self._context = context
         self._prices = prices
+        self.shows_images = context.config.images
         self._now_ms = context.env.now_ms()
         coop = context.coop
         block_slot = -1 if coop is None else coop.state.slot

@@ -9,8 +9,6 @@ from msgspec import Meta, field
 
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import (
-    MAX_LIMIT,
-    MAX_OFFSET,
     MAX_QUERY_CHARS,
     AgeSeconds,
     ApiRequest,
@@ -29,14 +27,6 @@ ReplicaModeName = Literal["full", "scoped", "light"]
 QueryText = Annotated[
     str, Meta(max_length=MAX_QUERY_CHARS, description="Keywords, a SKU or a GTIN. There is no query syntax.")
 ]
-
-
-class ListingSearchRequest(ApiRequest, frozen=True, kw_only=True):
-    """Listing search parameters."""
-
-    q: QueryText = ""
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of listings.")] = 20
-    offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET, description="Number of listings to skip.")] = 0
 
 
 class ListingLookupRequest(ApiRequest, frozen=True, kw_only=True):
@@ -122,6 +112,15 @@ CutOffSinceMs = Annotated[
 ]
 
 
+class ListingLinks(ApiResponse, frozen=True, kw_only=True):
+    """The addresses that belong to a listing, relative to this site."""
+
+    page: Annotated[str, describe_field("The page for buyers.")]
+    images: Annotated[tuple[str, ...], describe_field("In WebP format. Empty if this site shows no images.")]
+    seller: Annotated[str, describe_field("The seller in this API.")]
+    proof: Annotated[str, describe_field("The proof of price and stock, which `coopnode verify` checks.")]
+
+
 class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     """One seller's listing."""
 
@@ -134,6 +133,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     as_of_ms: Annotated[TimestampMs, describe_field("When the seller signed this catalog version.")]
     age_s: AgeSeconds
     state_root: Annotated[HexHash, describe_field("Catalog root from the seller's signed head.")]
+    links: Annotated[ListingLinks | None, describe_field("Always set in the HTTP API.")] = None
     brand: str = ""
     text: str = ""
     mpn: Annotated[str, describe_field("Manufacturer part number.")] = ""

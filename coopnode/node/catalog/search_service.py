@@ -20,6 +20,7 @@ from typing import TypeVar, assert_never
 
 from msgspec import structs
 
+from coopnode.common.errors import NodeError
 from coopnode.node.catalog import forwarded_searches, product_grouping, product_identity, product_matching
 from coopnode.node.catalog.categories.tree import CategoryTree
 from coopnode.node.catalog.forwarded_searches import ForwardedSearch, blur_location
@@ -204,12 +205,24 @@ class SearchService:
                     counts[category.id] = total
         return counts
 
-    def search_listings(self, tx: Transaction, text: str, limit: int, offset: int) -> ListingHits:
-        """Return the listings that match *text*, not grouped by product. Raises CorruptIndexError."""
-        remote = self._forward(tx, forwarded_searches.ListingSearch(text, min(limit, MAX_PAGE_SIZE), offset))
-        if remote is not None:
+    def search_listings(self, tx: Transaction, query: SearchQuery, limit: int, offset: int) -> ListingHits:
+        """Return the listings that match *query*, not grouped by product.
+
+        Raises:
+            NodeError: The node that searches for this one is too old to apply the filters.
+            CorruptIndexError: The index files are unreadable.
+        """
+        filters = None if query.is_text_only else blur_location(query)
+        search = forwarded_searches.ListingSearch(query.text, min(limit, MAX_PAGE_SIZE), offset, filters)
+        if (remote := self._forward(tx, search)) is not None:
+            if filters and not remote.is_filtered:
+                reason = "The node that searches for this site cannot filter listings yet. Use /api/v1/products."
+                raise NodeError("{reason}", reason=reason, status=503, code="not_replicated")
             return replace(remote, hits=remote.hits[:limit])
-        return self._indexer.search(text, limit, offset, self._build_exclusions(tx))
+        if filters is None:
+            return self._indexer.search(query.text, limit, offset, self._build_exclusions(tx))
+        hits = self._indexer.index.search(query, limit, offset, self._build_ranking_context(tx, query))
+        return replace(hits, is_filtered=True)
 
     def answer(self, tx: Transaction, search: forwarded_searches.AnySearch) -> object:
         """Run a search for another node, and return its answer."""
@@ -219,7 +232,7 @@ class SearchService:
             case forwarded_searches.OfferSearch():
                 return self.find_offers(tx, search.product_id, search.query)
             case forwarded_searches.ListingSearch():
-                return self.search_listings(tx, search.text, search.limit, search.offset)
+                return self.search_listings(tx, search.query or SearchQuery(search.text), search.limit, search.offset)
             case forwarded_searches.SuggestionSearch():
                 return self.suggest(tx, search.text, search.limit)
             case forwarded_searches.VariantSearch():

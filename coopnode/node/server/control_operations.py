@@ -12,6 +12,7 @@ import msgspec
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.node.catalog import barcode_lookup
+from coopnode.node.catalog.models import SearchQuery
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import SearchListings
 from coopnode.node.catalog.schemas import ListingSearchResponse
@@ -90,11 +91,11 @@ class ControlOperations:
 
     async def _search(self, request: SearchListings) -> ListingSearchResponse:
         node = self._node
-        text = request.text
+        query = SearchQuery(request.text)
         limit = request.limit
         offset = request.offset
         page = await node.read(
-            lambda tx: listing_lookup.search_listings(node, tx, node.open_catalog(tx), text, limit, offset)
+            lambda tx: listing_lookup.search_listings(node, tx, node.open_catalog(tx), query, limit, offset)
         )
         return msgspec.convert(page, ListingSearchResponse)
 

@@ -16,6 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.i18n import _, format_integer, ngettext
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
 from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.products.placeholders import render_product_placeholder
@@ -89,7 +90,7 @@ def render_filter_links(links: Iterable[FilterLink]) -> Markup:
 
 
 def _render_image(listing: ListingView | None, images: bool, size: str, is_lazy: bool) -> str:
-    path = filters.get_image_path(listing, size) if listing and images else ""
+    path = get_image_path(listing, size) if listing and images else ""
     if listing and not path:
         category = tuple(listing.get("category", ()))
         return render_product_placeholder(listing["title"], category, listing.get("language", ""))
@@ -100,7 +101,7 @@ def _render_image(listing: ListingView | None, images: bool, size: str, is_lazy:
 
 def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) -> str:
     offer_count = item["offer_count"]
-    path = _escape(filters.get_listing_path(item) if offer_count == 1 else item["path"])
+    path = _escape(get_listing_path(item) if offer_count == 1 else item["path"])
     language = f' lang="{_escape(item["language"])}"' if "language" in item else ""
     parts = [f'{image}<h{rank}><a href="{path}"><bdi{language}>{_escape(item["title"])}</bdi></a></h{rank}>']
     if not single_seller:

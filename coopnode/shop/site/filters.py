@@ -13,7 +13,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, cast
 from unicodedata import bidirectional
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
 from markupsafe import Markup, escape
 
@@ -25,6 +25,7 @@ from coopnode.common.money import format_amount, format_base_price, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import opening_hours, unit_prices, variants
+from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, PriceView, require_price
 from coopnode.node.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.node.governance import labels as governance_labels
@@ -356,22 +357,6 @@ def format_score_component(name: str) -> str:
         "rank_freshness": _("recently updated"),
     }
     return labels.get(name, name)
-
-
-def get_listing_path(listing: ListingView) -> str:
-    """Return the path of a listing's page."""
-    if listing["sku"] in (".", ".."):  # these are dot segments in a URL path
-        return f"/listing/{listing['member']}/?sku={listing['sku']}"
-    return f"/listing/{listing['member']}/{quote(listing['sku'], safe='')}"
-
-
-def get_image_path(listing: ListingView, size: str = "small", index: int = 0) -> str:
-    """Return the versioned local URL of one of a listing's images, or "" if it has none."""
-    if not image_processing.get_image_source(listing, index):
-        return ""
-    path = get_listing_path(listing).replace("/listing/", "/image/", 1)
-    query = f"size={size}&v={image_processing.get_image_version(listing, index)}" + (f"&n={index}" if index else "")
-    return f"{path}{'&' if '?' in path else '?'}{query}"
 
 
 def get_hostname(url: str) -> str:

@@ -27,6 +27,7 @@ from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
+from coopnode.node.catalog.listing_links import get_image_path
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance.operator_alerts import get_alerts
@@ -160,7 +161,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         if feature.has_file("filters"):
             jinja_env.filters.update(feature.load("filters:FILTERS"))
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
-    jinja_env.tests["has_image"] = filters.get_image_path
+    jinja_env.tests["has_image"] = get_image_path
     jinja_env.tests["technical_entry"] = TECHNICAL_ENTRY_KINDS.__contains__
     jinja_env.tests["installed"] = lambda name: name in get_modules()
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))

@@ -48,7 +48,7 @@ _QUERY = SearchQuery("flour", ("food",), price_from=1, near=SearchLocation(1, 2,
 SEARCHES = (
     searches.ProductSearch(_QUERY, True),
     searches.OfferSearch(_QUERY, 5),
-    searches.ListingSearch("flour", 5, 1),
+    searches.ListingSearch("flour", 5, 1, _QUERY),
     searches.SuggestionSearch("fl", 5),
     searches.VariantSearch(5),
     searches.CodeSearch((ProductCode("flour", False, bytes(20)),)),

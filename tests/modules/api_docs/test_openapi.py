@@ -14,7 +14,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.api_docs import openapi
-from coopnode.node.catalog.schemas import ListingProofRequest, ListingSearchRequest
+from coopnode.node.catalog.product_api_schemas import ListingSearchRequest
+from coopnode.node.catalog.schemas import ListingProofRequest
 from coopnode.node.p2p.join import APPLICATIONS_PATH
 from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
@@ -140,14 +141,14 @@ def test_longest_query_fits_the_url_limit() -> None:
 async def test_index_leads_to_resources_that_name_a_typo(net: InMemoryCoop) -> None:
     async with populated_coop(net) as scene:
         index = await scene.node.json("/api/v1")
-        assert index["resources"]["listings"] == "/api/v1/listings{?q,limit,offset}"
+        assert index["resources"]["members"] == "/api/v1/members{?limit,offset}"
         assert (await scene.node.get(index["reference_url"])).status == 200
         for endpoint in list_endpoints():
             if endpoint.method == "GET":
                 response = await scene.node.get(scene.path_for(endpoint).partition("?")[0] + "?color=red")
                 assert response.status == (400 if endpoint.path.startswith("/api/") else 200), endpoint.name
         response = await scene.node.get("/api/v1/listings?query=rye")
-        assert response.json()["detail"] == "Unknown name 'query'. Did you mean 'q'? Valid here: q, limit, offset."
+        assert response.json()["detail"].startswith("Unknown name 'query'. Did you mean 'q'? Valid here: near, ")
         body = {"orders": [{"items": [{"quantiy": 2}]}]}
         response = await scene.node.request("POST", index["actions"]["checkout"], json=body)
         assert response.status == 400

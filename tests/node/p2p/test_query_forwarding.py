@@ -13,11 +13,13 @@ from typing import Any
 import msgspec
 import pytest
 from aiohttp import web
+from msgspec import structs
 from msgspec.structs import replace
 
 from coopnode.node.catalog.forwarded_searches import blur_location
 from coopnode.node.catalog.models import ListingHit, ListingHits, SearchLocation, SearchQuery
 from coopnode.node.catalog.proofs import RecordProver
+from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.visibility import CatalogVisibility
 from coopnode.node.p2p import query_forwarding
 from coopnode.node.p2p.dialer import load_peer_addresses
@@ -57,6 +59,7 @@ async def test_light_node_answers_like_a_full_node_without_storing_listings(tmp_
         assert (result["coverage"]["replica"], result["coverage"]["not_replicated"]) == ("light", 2)
         for path in (
             "/api/v1/listings?q=nails",
+            "/api/v1/listings?q=hammer&sort=price&price_to=5000",
             "/api/v1/products?q=hammer&facets=1&price_to=5000",
             f"/api/v1/products/{product['id']}",
             f"/api/v1/listings/{anna.context.member_id.hex()}/H-1",
@@ -76,6 +79,16 @@ async def test_cached_listing_is_dropped_when_its_seller_publishes(tmp_path: Pat
         await publish(anna, "H-1", "Claw hammer", 5_000)
         await wait_until_searchable(bert, anna)
         assert (await get(bert, path))[1]["price"]["minor"] == 5_000
+
+
+async def test_filters_that_an_older_node_ignores_are_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    answer = SearchService.answer
+    monkeypatch.setattr(
+        SearchService, "answer", lambda self, tx, search: answer(self, tx, structs.replace(search, query=None))
+    )
+    async with run_shops(tmp_path) as (_, _, bert, _):
+        assert (await get(bert, "/api/v1/listings?q=hammer&price_to=1"))[0] == 503
+        assert (await get(bert, "/api/v1/listings?q=hammer"))[1]["listings"]
 
 
 def test_forwarded_location_is_rounded() -> None:

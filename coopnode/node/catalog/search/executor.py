@@ -149,12 +149,25 @@ class SearchExecutor:
         """Return the number of matches and the listings at these positions, without grouping them by product."""
         seed = ranking.derive_query_seed(self._context.seed, self._search.text)
         _, _, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * stop))
+        ordered = self._share_first_listings(hits, stop) if self._is_scored else iter(hits)
+        total = hits.total
+        if self._search.in_stock:
+            available = (hit for hit in ordered if self._context.stock.is_in_stock(hit.listing_hash))
+            leading = list(islice(available, stop + 1))
+            ordered = iter(leading)
+            total = len(leading)
+            if total > stop:  # An estimate must not hide the next page.
+                ungrouped = replace(self._search, grouping=ProductGrouping.NONE)
+                total = max(total, ResultCounter(hits, ungrouped, self._context, lambda _: set()).count_total(True))
+        return total, [self._build_offer(hit) for hit in islice(ordered, min(start, stop), stop)]
+
+    def _share_first_listings(self, hits: RankedHits, stop: int) -> Iterator[RankedHit]:
+        """Return all hits, starting with a first page of which no seller has more than their share."""
         share = get_seller_share(_LISTING_PAGE_SIZE)
         fair = islice(self._limit_per_seller(hits, share), 2 * share if self._is_relaxed_for_rivals else None)
         _, leading = next(groupby(fair, lambda hit: hit.is_sold_out), (False, fair))
         first = {hit.listing_hash: hit for hit in islice(leading, min(stop, _LISTING_PAGE_SIZE))}
-        ordered = chain(first.values(), (hit for hit in hits if hit.listing_hash not in first))
-        return hits.total, [self._build_offer(hit) for hit in islice(ordered, min(start, stop), stop)]
+        return chain(first.values(), (hit for hit in hits if hit.listing_hash not in first))
 
     def find_offers(self, product_id: int) -> tuple[OfferHit, ...]:
         """Return the offers of one product, up to MAX_SELLER_OFFERS per seller, regardless of the search text."""

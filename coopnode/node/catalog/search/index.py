@@ -242,15 +242,15 @@ class SearchIndex:
             self._writer.wait_merging_threads()
 
     def search(
-        self, text: str, limit: int = 20, offset: int = 0, exclusions: RankingContext | None = None
+        self, search: SearchQuery | str, limit: int = 20, offset: int = 0, exclusions: RankingContext | None = None
     ) -> ListingHits:
-        """Return the listings that match *text*, not grouped by product. An empty text matches everything.
+        """Return the listings that match a query or text, not grouped by product. An empty text matches everything.
 
         Any string is valid. *exclusions* names what is hidden. Raises CorruptIndexError.
         """
         first = max(offset, 0)
         last = min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
-        query = SearchQuery(text, facets=False)
+        query = SearchQuery(search) if isinstance(search, str) else search
         context = exclusions or RankingContext()
         total, offers = self._run_guarded(lambda words: SearchExecutor(words, query, context).list_offers(first, last))
         return ListingHits(total, tuple(ListingHit(hit.member_id, hit.sku, hit.score / SCORE_SCALE) for hit in offers))

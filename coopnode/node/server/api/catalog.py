@@ -17,12 +17,15 @@ from msgspec import structs
 import coopnode
 from coopnode.common import schemas
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.catalog.listing_links import add_links
 from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.product_api_schemas import ListingSearchRequest
 from coopnode.node.catalog.queries import CatalogCache, CatalogReader
-from coopnode.node.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
+from coopnode.node.catalog.schemas import ListingDetailRequest, ListingProofRequest
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import endpoints
 from coopnode.node.server.api.routing import bind_operation, parse_query
+from coopnode.node.server.api.search_queries import to_listing_query
 from coopnode.node.server.headers import CACHEABLE_KEY
 from coopnode.node.server.middleware.responses import matches_etag, prefers_type
 from coopnode.node.server.monitoring import peer_status
@@ -48,12 +51,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     respond = partial(respond_from_snapshot, node, cache)
 
     async def search_listings(request: web.Request) -> web.Response:
-        """Search the co-op's catalog. Query parameters: `q`, `limit`, `offset`."""
+        """Search the co-op's catalog."""
         params = parse_query(request, ListingSearchRequest)
-        search_args = params.q, params.limit, params.offset
-        return await respond(
-            request, lambda tx, catalog: listing_lookup.search_listings(node, tx, catalog, *search_args), cacheable=True
-        )
+        query = to_listing_query(params)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
+            page = listing_lookup.search_listings(node, tx, catalog, query, params.limit, params.offset)
+            return page | {"listings": [add_links(catalog, listing) for listing in page["listings"]]}
+
+        etag_suffix = "" if query.is_text_only else get_hourly_etag_suffix(node)
+        return await respond(request, build, etag_suffix=etag_suffix, cacheable=True)
 
     async def get_listing(request: web.Request) -> web.Response:
         """Return one listing of a member."""
@@ -70,15 +77,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return json_ld.build_product([cast(ListingView, value)], get_site_url(node))
 
         def build(_: Transaction, catalog: CatalogReader) -> schemas.Json:
-            return listing_lookup.require_listing(catalog, member_id, sku) | catalog.get_cut_off_fields() | extra
+            listing = listing_lookup.require_listing(catalog, member_id, sku)
+            return add_links(catalog, listing) | catalog.get_cut_off_fields() | extra
 
         return await respond(request, build, to_json_ld=to_json_ld, cacheable=not params.proof)
 
     async def search_with_proofs(request: web.Request) -> web.Response:
-        """Search and return the results with proofs. Query parameters: `q`, `limit`, `offset`."""
+        """Search and return the results with proofs."""
         require_coop(node)
         params = parse_query(request, ListingSearchRequest)
-        search_args = params.q, params.limit, params.offset
+        search_args = to_listing_query(params), params.limit, params.offset
         return msgpack_response(await node.read(listing_lookup.search_with_proofs, node, *search_args))
 
     async def get_listing_with_proof(request: web.Request) -> web.Response:
@@ -201,6 +209,11 @@ async def respond_from_snapshot(
     response.etag = ETag(etag, is_weak=True)
     response.headers["Cache-Control"] = "no-cache"
     return response
+
+
+def get_hourly_etag_suffix(node: NodeRuntime) -> str:
+    """Return an ETag suffix that changes hourly, because search ranking changes over time even if no data does."""
+    return f"h{node.context.env.now_ms() // 3_600_000}"
 
 
 def build_link_header(request: web.Request, value: schemas.Json) -> str:

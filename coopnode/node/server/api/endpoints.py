@@ -122,9 +122,9 @@ class ApiIndex(schemas.ApiResponse, frozen=True, kw_only=True):
 LISTINGS = ApiEndpoint(
     "listings",
     "/api/v1/listings",
-    "Search the co-op's catalog.",
+    "Search the sellers' listings, without grouping them by product.",
     catalog_schemas.ListingSearchResponse,
-    catalog_schemas.ListingSearchRequest,
+    product_api_schemas.ListingSearchRequest,
     requires_coop=False,
 )
 LISTING = ApiEndpoint(
@@ -189,7 +189,7 @@ PROVED_LISTINGS: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "proved_listings",
     "/api/v1/proved/listings",
     "Search listings and return them with proofs.",
-    query_type=catalog_schemas.ListingSearchRequest,
+    query_type=product_api_schemas.ListingSearchRequest,
     media_type=MSGPACK,
 )
 PROVED_LISTING: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(

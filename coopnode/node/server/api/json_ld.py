@@ -7,13 +7,13 @@ nothing extra.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from urllib.parse import quote
 
 import msgspec
 from markupsafe import Markup
 
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.listing_links import get_listing_path
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.unit_prices import to_piece_price
 
@@ -74,7 +74,7 @@ def build_offer(listing: ListingView, site_url: str) -> Json:
         quantity = stock[0]["quantity"]
     data: Json = {
         "@type": "Offer",
-        "url": get_listing_url(listing, site_url),
+        "url": site_url + get_listing_path(listing),
         "sku": listing["sku"],
         "price": None if price is None else format_amount(to_piece_price(price["minor"], listing), price["currency"]),
         "priceCurrency": None if price is None else price["currency"],
@@ -121,13 +121,6 @@ def build_organization(member: Json, site_url: str, *, coop: str = "") -> Json:
         "memberOf": {"@type": "Organization", "name": coop} if coop else None,
     }
     return _drop_empty(data)
-
-
-def get_listing_url(listing: ListingView, site_url: str) -> str:
-    """Return the URL of a listing's page. SKUs "." and ".." go in the query because clients normalize them in paths."""
-    sku = listing["sku"]
-    rest = f"?sku={sku}" if sku in (".", "..") else quote(sku, safe="")
-    return f"{site_url}/listing/{listing['member']}/{rest}"
 
 
 def render_script_tag(value: Json) -> Markup:

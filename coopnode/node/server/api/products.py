@@ -14,18 +14,23 @@ from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
-from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import models, product_api_schemas, product_details, variants
-from coopnode.node.catalog.categories.tree import LANGUAGES, parse_category_id
+from coopnode.node.catalog.categories.tree import LANGUAGES
+from coopnode.node.catalog.listing_links import add_links
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.product_identity import ProductMatchKind
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.unit_prices import format_price
-from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import endpoints
-from coopnode.node.server.api.catalog import get_site_url, parse_product_id, respond_from_snapshot
+from coopnode.node.server.api.catalog import (
+    get_hourly_etag_suffix,
+    get_site_url,
+    parse_product_id,
+    respond_from_snapshot,
+)
 from coopnode.node.server.api.routing import bind_operation, parse_query
+from coopnode.node.server.api.search_queries import to_offer_query, to_product_query
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
@@ -41,13 +46,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def search_products(request: web.Request) -> web.Response:
         """Search for products."""
         params = parse_query(request, product_api_schemas.ProductSearchRequest)
-        query = to_search_query(params)
+        query = to_product_query(params)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             payload = format_results(catalog, services.search.search(tx, query))
             return payload | {"note": listing_lookup.get_outage_note(node)}
 
-        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
+        return await respond(request, build, etag_suffix=get_hourly_etag_suffix(node))
 
     async def suggest_texts(request: web.Request) -> web.Response:
         """Complete a search text."""
@@ -62,7 +67,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return all offers of a product."""
         params = parse_query(request, product_api_schemas.ProductRequest)
         product_id = parse_product_id(request)
-        query = models.SearchQuery(**_get_offer_filters(params))
+        query = to_offer_query(params)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             service = services.search
@@ -72,7 +77,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             product = _format_comparison(service, tx, catalog, comparison)
             return {"id": str(product_id), **product, "coverage": catalog.get_coverage(), **origin}
 
-        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), to_json_ld=to_json_ld)
+        return await respond(request, build, etag_suffix=get_hourly_etag_suffix(node), to_json_ld=to_json_ld)
 
     async def list_categories(request: web.Request) -> web.Response:
         """Return the co-op's category tree."""
@@ -89,7 +94,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             ]
             return {"categories": categories}
 
-        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
+        return await respond(request, build, etag_suffix=get_hourly_etag_suffix(node))
 
     def to_json_ld(value: Json) -> Json:
         from coopnode.node.server.api import json_ld
@@ -102,39 +107,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(endpoints.CATEGORIES, list_categories)
 
 
-def to_search_query(params: product_api_schemas.ProductSearchRequest) -> models.SearchQuery:
-    """Convert request parameters to a search query."""
-    return models.SearchQuery(
-        text=params.q,
-        category=parse_category_id(params.category),
-        brand=params.brand,
-        attributes=models.parse_attributes(params.attributes),
-        seller=bytes.fromhex(params.seller) if params.seller else None,
-        language=params.language,
-        currency=params.currency,
-        price_from=params.price_from,
-        price_to=params.price_to,
-        measure=BaseUnit(params.measure) if params.measure else None,
-        unit_price_from=params.unit_price_from,
-        unit_price_to=params.unit_price_to,
-        grouping=models.ProductGrouping(params.grouping),
-        group_variants=params.grouping != "none",
-        limit=params.limit,
-        cursor=params.cursor,
-        facets=bool(params.facets),
-        attribute_facet=bool(params.attribute_facet or params.attributes),
-        explain=bool(params.explain),
-        **_get_offer_filters(params),
-    )
-
-
 def format_results(catalog: CatalogReader, results: models.SearchResults) -> Json:
     """Return one page of product search results as an API payload."""
     return {
         "total": results.total,
         "exact": results.is_exact,
         "products": [
-            _format_product(product, listing, results.currency)
+            _format_product(product, add_links(catalog, listing), results.currency)
             for product in results.products
             if (listing := catalog.get_listing(product.offer.member_id, product.offer.sku)) is not None
         ],
@@ -144,30 +123,6 @@ def format_results(catalog: CatalogReader, results: models.SearchResults) -> Jso
         "currency": results.currency,
         "coverage": catalog.get_coverage(),
     }
-
-
-def _get_offer_filters(params: product_api_schemas.OfferFilterRequest) -> Json:
-    """Return the search query fields that filter and sort offers."""
-    criteria = tuple(name.strip() for name in params.criteria.split(",") if name.strip())
-    return {
-        "near": _parse_buyer_location(params),
-        "criteria": criteria,
-        "in_stock": bool(params.in_stock),
-        "sort": models.SearchSort(params.sort),
-    }
-
-
-def _parse_buyer_location(params: product_api_schemas.OfferFilterRequest) -> models.SearchLocation | None:
-    if not params.near:
-        return None
-    lat_e7, lon_e7 = (parse_degrees_e7(text) for text in params.near.split(","))
-    return models.SearchLocation(lat_e7, lon_e7, params.within_m)
-
-
-def parse_degrees_e7(text: str) -> int:
-    """Parse decimal degrees into units of 1e-7 degrees without using floats."""
-    integer, _, fraction = text.partition(".")
-    return int(integer + fraction.ljust(7, "0"))
 
 
 def _format_comparison(
@@ -189,18 +144,18 @@ def _format_comparison(
         "reference": list(rows).index(reference),
         "category": "".join(category.id for category in catalog.list_listing_categories(listing)[-1:]),
         "options": msgspec.to_builtins(variants.build_options(listing, family)),
-        "variants": list(map(_format_related, family)),
-        "similar": list(map(_format_related, filter(None, similar))),
+        "variants": [_format_related(catalog, variant) for variant in family],
+        "similar": [_format_related(catalog, other) for other in similar if other],
     }
 
 
-def _format_related(listing: ListingView) -> Json:
-    return {"id": str(product_details.get_product_id(listing)), "listing": listing}
+def _format_related(catalog: CatalogReader, listing: ListingView) -> Json:
+    return {"id": str(product_details.get_product_id(listing)), "listing": add_links(catalog, listing)}
 
 
 def _format_offer(catalog: CatalogReader, offer: models.OfferHit) -> Json | None:
     listing = catalog.get_listing(offer.member_id, offer.sku)
-    return None if listing is None else {"listing": listing, "distance_m": offer.distance_m}
+    return None if listing is None else {"listing": add_links(catalog, listing), "distance_m": offer.distance_m}
 
 
 def _format_product(product: models.ProductHit, listing: ListingView, currency: str) -> Json:
@@ -209,14 +164,10 @@ def _format_product(product: models.ProductHit, listing: ListingView, currency: 
         "listing": listing,
         "distance_m": product.offer.distance_m,
         "id": str(product.product_id),
+        "links": {"page": f"/product/{product.product_id}", "offers": f"/api/v1/products/{product.product_id}"},
         "matched_by": _MATCH_NAMES.get(product.match_kind),
         "offer_count": product.offer_count,
         "variant_count": product.variant_count,
         "lowest_price": format_price(minor, currency, 1) if minor is not None and currency else None,
         "score_components": product.score_components,
     }
-
-
-def _get_hourly_etag_suffix(node: NodeRuntime) -> str:
-    """Return an ETag suffix that changes hourly, because search ranking changes over time even if no data does."""
-    return f"h{node.context.env.now_ms() // 3_600_000}"

@@ -20,6 +20,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.change_feed import CatalogChangeEvent, CatalogChangeKind
+from coopnode.node.catalog.listing_links import add_links
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import ChangeStreamRequest, ListingExportRequest
 from coopnode.node.catalog.visibility import CatalogVisibility, load_visibility
@@ -76,8 +77,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             response.headers[hdrs.CONTENT_ENCODING] = "gzip"
 
         def read_chunk(tx: Transaction, member_id: bytes, cursor: bytes) -> tuple[bytes, bytes | None]:
-            listings, next_cursor = node.open_catalog(tx).list_listings_after(member_id, cursor)
-            lines = _ENCODER.encode_lines(listings)
+            catalog = node.open_catalog(tx)
+            listings, next_cursor = catalog.list_listings_after(member_id, cursor)
+            lines = _ENCODER.encode_lines(add_links(catalog, listing) for listing in listings)
             return lines if compressor is None else compressor.compress(lines), next_cursor
 
         with exports.hold(get_client_key(request), EXPORT_QUOTA, _BUSY):

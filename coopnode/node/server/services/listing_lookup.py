@@ -6,6 +6,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.models import SearchQuery
 from coopnode.node.catalog.proofs import RecordProver
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
@@ -18,16 +19,16 @@ from coopnode.protocol.catalog.proved_records import ProvedRecord
 
 
 def search_listings(
-    node: NodeRuntime, tx: Transaction, catalog: CatalogReader, text: str, limit: int, offset: int
+    node: NodeRuntime, tx: Transaction, catalog: CatalogReader, query: SearchQuery, limit: int, offset: int
 ) -> Json:
-    """Return one page of listings that match *text*."""
-    hits = SearchService(node.indexer, node.context).search_listings(tx, text, limit, offset)
+    """Return one page of listings that match *query*."""
+    hits = SearchService(node.indexer, node.context).search_listings(tx, query, limit, offset)
     return catalog.build_search_page(hits, limit, offset) | {"note": get_outage_note(node)}
 
 
-def search_with_proofs(tx: Transaction, node: NodeRuntime, text: str, limit: int, offset: int) -> bytes:
+def search_with_proofs(tx: Transaction, node: NodeRuntime, query: SearchQuery, limit: int, offset: int) -> bytes:
     """Search for listings and return their records with Merkle proofs."""
-    results = SearchService(node.indexer, node.context).search_listings(tx, text, limit, offset)
+    results = SearchService(node.indexer, node.context).search_listings(tx, query, limit, offset)
     prover = RecordProver(tx, load_visibility(tx, node.context))
     rows = prover.prove_listings((hit.member_id, hit.sku) for hit in results.hits)
     return proved_records.encode_proved_records(results.total, rows)

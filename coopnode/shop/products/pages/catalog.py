@@ -19,6 +19,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import MAX_ROW_OFFSET, Json
 from coopnode.node.catalog import product_details, shipping_terms, testimonials, variants
+from coopnode.node.catalog.listing_links import get_image_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
 from coopnode.node.catalog.models import (
     OfferComparison,
@@ -51,7 +52,7 @@ from coopnode.shop.products.search_urls import (
     list_result_categories,
     to_link,
 )
-from coopnode.shop.site.filters import get_gross_price_minor, get_image_path
+from coopnode.shop.site.filters import get_gross_price_minor
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES
 from coopnode.shop.site.identity import get_identity

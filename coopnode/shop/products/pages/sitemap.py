@@ -14,10 +14,10 @@ from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.listing_links import get_listing_path
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.server.api.catalog import get_site_url, require_coop
-from coopnode.node.server.api.json_ld import get_listing_url
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
@@ -90,7 +90,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             prefix = "" if shard == "all" else shard
             skus = catalog.list_skus_by_hash_prefix(member_id, prefix)
             return [
-                _format_url_entry(get_listing_url({"member": member_id.hex(), "sku": sku}, get_site_url(node)))
+                _format_url_entry(get_site_url(node) + get_listing_path({"member": member_id.hex(), "sku": sku}))
                 for sku in skus
             ]
 

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from io import BytesIO
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
 import pytest
+from PIL import Image
 
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog.models import ProductGrouping, SearchSort
 from coopnode.node.catalog.product_api_schemas import OfferFilterRequest, ProductSearchRequest
 from coopnode.node.runtime.rpc_schemas import SetProfile
-from coopnode.node.server.api.products import parse_degrees_e7
+from coopnode.node.server.api.search_queries import parse_degrees_e7
+from coopnode.node.storage.image_store import ImageStore
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
@@ -157,3 +160,42 @@ async def test_coordinates_are_range_checked(node: RunningNode, near: str, statu
 )
 def test_degrees_are_parsed_exactly(text: str, e7: int) -> None:
     assert parse_degrees_e7(text) == e7
+
+
+async def test_listings_and_products_share_filters_and_sort_orders(node: RunningNode) -> None:
+    for query, skus in {
+        "q=hammer&sort=price": ["b", "a"],
+        "in_stock=1": ["a"],
+        "price_from=28&price_to=900&sort=price": ["n28", "n29", "b"],
+        "near=52.5,13.4&sort=distance": ["b"],
+        f"q=hammer&seller={node.node.context.member_id.hex()}": ["a"],
+        "brand=Nobody": [],
+    }.items():
+        page = await node.json(f"/api/v1/listings?{query}")
+        products = (await node.json(f"/api/v1/products?{query}&grouping=none"))["products"]
+        assert ([listing["sku"] for listing in page["listings"]], page["total"]) == (skus, len(skus)), query
+        assert [product["listing"]["sku"] for product in products] == skus, query
+
+
+async def test_filtered_listings_are_paged_by_offset(node: RunningNode) -> None:
+    await node.publish(
+        *(stock_record(f"n{number}", updated_at_ms=1, quantity_milli=number % 2) for number in range(30))
+    )
+    await wait_until(lambda: len(node.node.indexer.stock) > 15)
+    page = await node.json("/api/v1/listings?in_stock=1&sort=price&limit=2&offset=3")
+    assert ([listing["sku"] for listing in page["listings"]], page["total"]) == (["n7", "n9"], 16)
+
+
+async def test_links_of_results_lead_to_page_images_seller_and_proof(node: RunningNode) -> None:
+    photo = BytesIO()
+    Image.new("RGB", (8, 8)).save(photo, "WEBP")
+    digest = ImageStore(node.node.context.data_dir.images).add_encoded_image(photo.getvalue())
+    await node.publish(*(listing_record(sku, "Saw", images=[digest]) for sku in ("..", "a/b ?#%")))
+    listings = (await node.json("/api/v1/listings?q=saw"))["listings"]
+    product = (await node.json("/api/v1/products?q=saw"))["products"][0]
+    assert product["listing"]["links"] in [listing["links"] for listing in listings]
+    paths = list(product["links"].values())
+    for links in (listing["links"] for listing in listings):
+        (image,) = links["images"]
+        paths += [links["page"], image, links["seller"], links["proof"]]
+    assert {path: (await node.get(path)).status for path in paths} == dict.fromkeys(paths, 200)
