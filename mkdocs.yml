@@ -111,6 +111,7 @@ nav:
   - Reference:
       - reference/cli.md
       - reference/settings.md
+      - reference/getting-started.md
       - reference/using-the-api.md
       - reference/http-api.md
       - reference/compatibility.md

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Locator, Page, expect
 
+from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -154,3 +155,19 @@ async def test_layout_survives_long_titles_right_to_left_text_and_missing_images
     await page.get_by_role("button", name="Add to cart").click()
     await expect(page.get_by_text("Added to your cart.")).to_be_visible()
     await check_layout(page, "hostile-cart")
+
+
+async def test_api_reference_finds_and_sends_a_request(shop: RunningNode, page: Page) -> None:
+    await page.set_viewport_size(PHONE)
+    await page.goto(f"{shop.url}/api-reference")
+    await page.get_by_label("Endpoint or field").fill("cart estimate")
+    await page.keyboard.press("Enter")
+    await page.wait_for_url("**/api-reference?q=*")
+    await page.get_by_role("link", name="POST /api/v1/cart/estimate").click()
+    await page.get_by_role("button", name="Send request").click()
+    await expect(page.locator("#response-body")).to_contain_text('"text": "6.20 EUR"')
+    await check_page(page, "api-request")
+    await page.goto(f"{shop.url}/api-reference/get-apiv1adminstock")
+    await page.get_by_label("Token").fill((await shop.node.execute(AddApiToken("test", role="owner"))).secret)
+    await page.get_by_role("button", name="Send request").click()
+    await expect(page.locator("#response-body")).to_contain_text('"quantity": 9')

@@ -97,6 +97,8 @@ class ContractComparison:
 
     def _compare_objects(self, old: Any, new: Any, path: tuple[str, ...], parents: frozenset[int]) -> Iterator[str]:
         keys = set(old)
+        if old.get("items") is False and new.get("maxItems") == len(old["prefixItems"]):
+            keys.remove("items")  # Both say that a tuple has no further items.
         if path[-1:] != ("properties",):  # where the keys are field names
             keys -= {"required", *_ANNOTATIONS, *_LOWER_LIMITS, *_UPPER_LIMITS}
             if {"responses", "results", "webhooks"} & {*path[:1], *path[3:4]}:

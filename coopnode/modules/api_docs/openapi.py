@@ -15,6 +15,7 @@ from aiohttp import web
 from coopnode import __version__
 from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
+from coopnode.modules.api_docs.examples import add_examples
 from coopnode.node.server.api.endpoints import (
     INDEX,
     JSON,
@@ -119,10 +120,13 @@ def build_openapi(version: str) -> Json:
     for name in inputs.keys() - outputs.keys():  # A response may gain fields.
         if "properties" in schemas[name]:
             schemas[name]["additionalProperties"] = False
+    _simplify_tuples(schemas)
     schema_refs = dict(zip(types, references, strict=True))
     paths: Json = {}
     for endpoint in endpoints:
-        paths.setdefault(endpoint.openapi_path, {})[endpoint.method.lower()] = _build_operation(endpoint, schema_refs)
+        operation = _build_operation(endpoint, schema_refs)
+        add_examples(operation)
+        paths.setdefault(endpoint.openapi_path, {})[endpoint.method.lower()] = operation
     return {
         "openapi": OPENAPI_VERSION,
         "info": {
@@ -155,6 +159,17 @@ def build_openapi(version: str) -> Json:
             },
         },
     }
+
+
+def _simplify_tuples(schema: object) -> None:
+    """Remove `items: false`, which `maxItems` implies and which client generators reject."""
+    if isinstance(schema, dict):
+        if schema.get("items") is False:
+            del schema["items"]
+        schema = list(schema.values())
+    if isinstance(schema, list):
+        for child in schema:
+            _simplify_tuples(child)
 
 
 def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.Struct], Json]) -> Json:

@@ -1,6 +1,6 @@
 """The browsable API reference, generated from the OpenAPI document.
 
-The documentation site shows the same Markdown. The page needs no script and no other host.
+The documentation site shows the same Markdown. The page needs no other host, and a script only to send requests.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import cache
 from itertools import pairwise
 
@@ -16,45 +17,97 @@ from markupsafe import Markup
 
 from coopnode import __version__
 from coopnode.common.schemas import Json
+from coopnode.modules.api_docs import examples
+from coopnode.modules.api_docs.example_requests import ExampleRequest
 from coopnode.modules.api_docs.openapi import SECURITY_SCHEME, build_openapi
+from coopnode.node.catalog.models import SearchQuery
+from coopnode.node.server.api.catalog import parse_search_text
+from coopnode.node.server.api.endpoints import list_endpoints
 from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
 from coopnode.shop.site import rendering
 
 PATH = "/api-reference"
 _CONSTRAINTS = ("default", "minimum", "maximum", "maxLength", "maxItems")
 
 
+@dataclass(frozen=True)
+class ReferenceEntry:
+    """An endpoint, a webhook or a schema. The texts are Markdown."""
+
+    section: str
+    heading: str
+    text: str
+    summary: str = ""
+    example: ExampleRequest | None = None
+
+    def to_markdown(self, level: int) -> str:
+        """Return the entry under a heading of this level."""
+        example = f"```sh\n{self.example.to_curl()}\n```" if self.example else ""
+        return _join_blocks([f"{'#' * level} {self.heading}", self.summary, example, self.text])
+
+    def matches(self, search_text: str) -> bool:
+        """Return whether the entry contains all words."""
+        text = f"{self.heading} {self.summary} {self.text}".casefold()
+        return all(word in text for word in search_text.casefold().split())
+
+
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the routes of the table of contents and of its entries."""
     node = services.node
+    read_only_posts = {
+        endpoint.path for endpoint in list_endpoints() if endpoint.body_type and not endpoint.is_mutating
+    }
 
-    async def show_reference(request: web.Request) -> web.Response:
-        """Show the contents of the API reference, or one endpoint, webhook or schema."""
-        anchor = request.match_info.get("entry", "")
-        return await rendering.render_page(
-            node, request, "api_reference.html", lambda *_: {"reference": _render_html(anchor)}
-        )
+    async def show_contents(request: web.Request) -> web.Response:
+        """Show the entries of the API reference that match a search, or all."""
+        search_text = parse_search_text(request)
 
-    return [web.get(PATH, show_reference), web.get(PATH + "/{entry}", show_reference)]
+        def build(*_: object) -> Json:
+            sections = _group_by_section(entry for entry in _get_entries().values() if entry.matches(search_text))
+            contents = _join_blocks(f"## {title}\n\n{_format_links(entries)}" for title, entries in sections.items())
+            return {"reference": _render_html(contents), "search_text": search_text, "example": None}
+
+        return await rendering.render_page(node, request, "api_reference.html", build)
+
+    async def show_entry(request: web.Request) -> web.Response:
+        """Show one endpoint, webhook or schema."""
+
+        def build(tx: Transaction, _: object) -> Json:
+            entry = _get_entries().get(request.match_info["entry"])
+            if entry is None:
+                raise web.HTTPNotFound
+            example = entry.example
+            is_read_only = example is not None and (example.method == "GET" or example.target in read_only_posts)
+            if example and is_read_only:  # One click must not order or delete a real product.
+                example = example.substitute(_find_real_values(services, tx))
+            reference = _render_html(entry.to_markdown(2))
+            return {"reference": reference, "search_text": "", "example": example, "is_read_only": is_read_only}
+
+        return await rendering.render_page(node, request, "api_reference.html", build)
+
+    return [web.get(PATH, show_contents), web.get(PATH + "/{entry}", show_entry)]
+
+
+def _find_real_values(services: WebServices, tx: Transaction) -> dict[str, str]:
+    """Return this shop's ID and those of one of its products, by the made-up IDs of the examples."""
+    member_id = services.node.context.member_id
+    values = {examples.MEMBER: member_id.hex()}
+    for product in services.search.search(tx, SearchQuery(seller=member_id, limit=1, facets=False)).products:
+        values |= {examples.PRODUCT_ID: str(product.product_id), examples.SKU: product.offer.sku}
+    return values
 
 
 @cache
-def _get_pages() -> dict[str, str]:
-    """Return the Markdown of each entry by its anchor, and that of the table of contents under ""."""
-    pages = {"": ""}
-    for title, entries in _build_sections(build_openapi(__version__)).items():
-        pages[""] += f"## {title}\n\n{_format_links(entries)}\n\n"
-        pages |= {_make_anchor(name): f"## {name}\n\n{text}" for name, text in entries.items()}
-    return pages
+def _get_entries() -> dict[str, ReferenceEntry]:
+    return {_make_anchor(entry.heading): entry for entry in _iter_entries(build_openapi(__version__))}
 
 
-def _render_html(anchor: str) -> Markup:
+def _render_html(markdown: str) -> Markup:
     from markdown_it import MarkdownIt  # slow to import
 
-    if anchor not in _get_pages():
-        raise web.HTTPNotFound
     parser = MarkdownIt("commonmark", {"html": False}).enable("table")
-    tokens = parser.parse(_get_pages()[anchor].replace("](#", f"]({PATH}/"))
+    tokens = parser.parse(markdown.replace("](#", f"]({PATH}/"))
     for token, following in pairwise(tokens):
         if token.type == "heading_open":
             token.attrSet("id", _make_anchor(following.content))
@@ -69,28 +122,38 @@ def _make_anchor(heading: str) -> str:
 def render_markdown(document: Json) -> str:
     """Return the endpoints, webhooks and schemas of an OpenAPI document."""
     blocks = []
-    for title, entries in _build_sections(document).items():
+    for title, entries in _group_by_section(_iter_entries(document)).items():
         blocks += [f"## {title}", _format_links(entries)]
-        blocks += (f"### {name}\n\n{text}" for name, text in entries.items())
+        blocks += (entry.to_markdown(3) for entry in entries)
     return _join_blocks(blocks)
 
 
-def _build_sections(document: Json) -> dict[str, dict[str, str]]:
-    """Return the Markdown of each entry, by section title and heading."""
-    sections: dict[str, dict[str, str]] = {"Admin API": {}, "Public API": {}, "Webhooks": {}, "Schemas": {}}
+def _iter_entries(document: Json) -> Iterator[ReferenceEntry]:
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
-            entries = sections["Admin API" if "security" in operation else "Public API"]
-            entries[f"`{method.upper()} {path}`"] = _join_blocks(_iter_operation_blocks(operation))
+            yield ReferenceEntry(
+                section="Admin API" if "security" in operation else "Public API",
+                heading=f"`{method.upper()} {path}`",
+                text=_join_blocks(_iter_operation_blocks(operation)),
+                summary=escape_html(operation["summary"]),
+                example=ExampleRequest.from_operation(method, path, operation),
+            )
     for name, methods in document["webhooks"].items():
-        sections["Webhooks"][f"`{name}.*` events"] = _join_blocks(_iter_operation_blocks(methods["post"]))
+        text = _join_blocks(_iter_operation_blocks(methods["post"]))
+        yield ReferenceEntry("Webhooks", f"`{name}.*` events", text, methods["post"]["summary"])
     for name, schema in sorted(document["components"]["schemas"].items()):
-        sections["Schemas"][name] = _join_blocks(_iter_schema_blocks(schema))
+        yield ReferenceEntry("Schemas", name, _join_blocks(_iter_schema_blocks(schema)))
+
+
+def _group_by_section(entries: Iterable[ReferenceEntry]) -> dict[str, list[ReferenceEntry]]:
+    sections: dict[str, list[ReferenceEntry]] = {}
+    for entry in entries:
+        sections.setdefault(entry.section, []).append(entry)
     return sections
 
 
-def _format_links(headings: Iterable[str]) -> str:
-    return "\n".join(f"- [{heading}](#{_make_anchor(heading)})" for heading in headings)
+def _format_links(entries: Iterable[ReferenceEntry]) -> str:
+    return "\n".join(f"- [{entry.heading}](#{_make_anchor(entry.heading)}) {entry.summary}" for entry in entries)
 
 
 def _join_blocks(blocks: Iterable[str]) -> str:
@@ -107,7 +170,6 @@ def _iter_schema_blocks(schema: Json) -> Iterator[str]:
 
 
 def _iter_operation_blocks(operation: Json) -> Iterator[str]:
-    yield escape_html(operation["summary"])
     for requirement in operation.get("security", ()):
         yield "Scopes: " + ", ".join(f"`{scope}`" for scope in requirement[SECURITY_SCHEME])
     parameters = [param for param in operation["parameters"] if "$ref" not in param]

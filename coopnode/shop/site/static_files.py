@@ -22,6 +22,7 @@ STATIC_FILES = {
     "icon.svg": "image/svg+xml",
     "page.js": "text/javascript",
     "admin.js": "text/javascript",
+    "api_reference.js": "text/javascript",
     "cart.js": "text/javascript",
     "checkout.js": "text/javascript",
     "chooser.css": "text/css",

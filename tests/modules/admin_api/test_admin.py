@@ -33,10 +33,20 @@ async def test_secrets_need_fresh_authentication(member: AdminSession, node: Run
 async def test_reference_lists_every_endpoint_without_dead_links(node: RunningNode) -> None:
     page = (await node.get("/api-reference")).text
     anchors = re.findall('<li><a href="/api-reference/([^"]+)"', page)
-    entries = "".join(map(reference._render_html, anchors))
+    entries = "".join(reference._render_html(reference._get_entries()[anchor].to_markdown(2)) for anchor in anchors)
     for endpoint in (*list_endpoints(), *ADMIN_ENDPOINTS):
         assert f"<code>{endpoint.method} {endpoint.openapi_path}</code></h2>" in entries
     assert set(re.findall('href="/api-reference/([^"]+)"', page + entries)) == set(anchors)
     assert "<table" in (await node.get("/api-reference/problemdetails")).text
     assert (await node.get("/api-reference/unknown")).status == 404
     assert not re.search('(src|href)="(https?:)?//', page)
+
+
+async def test_reference_is_searched_by_summary_and_field(node: RunningNode) -> None:
+    for words, anchor in {
+        "STRIPE+money+back": "post-apiv1adminordersordercard-refunds",
+        "stop_at_zero": "stockbatchinput",
+    }.items():
+        page = (await node.get(f"/api-reference?q={words}")).text
+        assert re.findall('<li><a href="/api-reference/([^"]+)"', page) == [anchor]
+    assert "Nothing matches" in (await node.get("/api-reference?q=zebra")).text
