@@ -11,6 +11,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
+from itertools import islice
 
 from msgspec import Struct
 
@@ -89,6 +90,11 @@ class ChangeFeed:
         if not self.last_number - len(self._changes) <= number <= self.last_number:
             return None
         return list(self._changes)[len(self._changes) - (self.last_number - number) :]
+
+    def list_incoming(self, own_id: bytes, limit: int) -> list[CatalogChangeEvent]:
+        """Return the latest changes to other members' catalogs, newest first."""
+        incoming = (change for change in reversed(self._changes) if change.member_id not in (own_id, b""))
+        return list(islice(incoming, limit))
 
     async def wait(self, seconds: float) -> None:
         """Wait for the next change, for at most *seconds*."""

@@ -5,11 +5,12 @@ from coopnode.common.features import Command, Manifest
 MANIFEST = Manifest(
     "coopnode.node.cli",
     providers={
+        "live_details": {"peers": "live_view:list_peers", "votes": "live_view:list_open_votes"},
         "completions": {
             "member": "completion:list_members",
             "proposal": "completion:list_proposals",
             "sku": "completion:list_skus",
-        }
+        },
     },
     commands={
         "init": Command("commands.init:init", "Getting started", "Create a node: data directory, keys and settings."),

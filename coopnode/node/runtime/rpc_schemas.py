@@ -180,6 +180,14 @@ class PublishedVersion(Struct):
     records: int
 
 
+class IncomingChange(Struct):
+    """A change to another member's catalog."""
+
+    member_name: str
+    sku: str
+    """Empty if many listings changed at once."""
+
+
 class RuntimeStatus(Struct):
     """The status fields that are only available while the node is running."""
 
@@ -194,6 +202,8 @@ class RuntimeStatus(Struct):
     """Counts of the queries forwarded to other nodes, by outcome."""
     restrictions: PeerRestrictions
     metrics: NodeMetrics
+    incoming_changes: tuple[IncomingChange, ...] = ()
+    """The latest few since the node started, newest first."""
 
 
 class NodeStatus(PublishResult):

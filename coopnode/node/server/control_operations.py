@@ -115,6 +115,7 @@ class ControlOperations:
             forwarded_queries=dict(node.forwarder.counts),
             restrictions=await peer_status.get_restrictions(node),
             metrics=await self._metrics.collect(),
+            incoming_changes=await peer_status.list_incoming_changes(node),
         )
         return status
 

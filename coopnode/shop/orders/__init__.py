@@ -18,7 +18,10 @@ MANIFEST = Manifest(
         "order": Command("cli.order:order", "Selling", "Manage your sales and purchases."),
         "outbox": Command("cli.order:show_outbox", "Network", "Show undelivered messages, which are being retried."),
     },
-    providers={"completions": {"order": "cli.completion:list_orders"}},
+    providers={
+        "completions": {"order": "cli.completion:list_orders"},
+        "live_details": {"orders": "cli.live_view:list_latest_sales"},
+    },
     routes={"pages": ["/cart", "/order"]},
     admin_routes={
         "admin.order_batches": ["/admin/orders"],

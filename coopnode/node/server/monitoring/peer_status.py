@@ -23,6 +23,8 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.governance import versions
 
+MAX_INCOMING_CHANGES = 3
+
 
 class PeerStatusSnapshot(Struct, frozen=True):
     """Throttled and banned peers at one point in time."""
@@ -105,6 +107,13 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
     active = None if node.context.coop is None else node.context.coop.state.needed_version
     restrictions = await get_restrictions(node)
     return rpc_schemas.PeerList(peers, addresses, restrictions, __version__, versions.SUPPORTED_VERSION, active)
+
+
+async def list_incoming_changes(node: NodeRuntime) -> tuple[rpc_schemas.IncomingChange, ...]:
+    """Return the latest changes to other members' catalogs."""
+    changes = node.recent_changes.list_incoming(node.context.member_id, MAX_INCOMING_CHANGES)
+    names = await get_member_names(node, [change.member_id for change in changes])
+    return tuple(rpc_schemas.IncomingChange(name, change.sku) for name, change in zip(names, changes, strict=True))
 
 
 async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> rpc_schemas.TransferReport:

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from coopnode.node.cli.commands import status as status_command
+from coopnode.node.cli import live_view
 from coopnode.node.cli.rpc_client import RpcClient
 from coopnode.node.governance.rpc_schemas import OperatorAlert
 from coopnode.node.runtime.metric_definitions import DatabaseMetrics, NodeMetrics, ProcessMetrics
@@ -74,7 +74,7 @@ def make_client(*responses: NodeStatus) -> Mock:
 
 def test_healthy_node_shows_no_warnings(status: NodeStatus) -> None:
     before = replace(METRICS, http_requests=80, process=replace(PROCESS, received_bytes=1_000))
-    rows = dict(status_command.build_status_rows(status, before, 2.0))
+    rows = dict(live_view.build_status_rows(status, before, 2.0))
     assert rows["Status"] == "ready"
     assert "Warning" not in rows
     assert rows["Requests"] == "10.0 per second, 1 failed since startup"
@@ -89,7 +89,7 @@ def test_warnings_are_listed_first(status: NodeStatus) -> None:
     metrics = replace(METRICS, database=database, process=process)
     status.runtime = replace(RUNTIME, warnings=["The disk is full."], metrics=metrics)
     status.alerts = [OperatorAlert("Beware.", None)]
-    rows = status_command.build_status_rows(status, None, 0.0)
+    rows = live_view.build_status_rows(status, None, 0.0)
     assert rows[1:4] == [("Status", "NOT READY"), ("Warning", "The disk is full."), ("Warning", "Beware.")]
     assert dict(rows)["Outbox"] == "2 pending, the oldest for 2 h"
     assert dict(rows)["Listings"] == "1,234, 5 records syncing; search index 1 min behind"
@@ -99,9 +99,10 @@ def test_warnings_are_listed_first(status: NodeStatus) -> None:
 def test_display_refreshes_until_interrupted(
     status: NodeStatus, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *, is_terminal: bool
 ) -> None:
-    monkeypatch.setattr(status_command, "POLL_INTERVAL_S", 0)
+    monkeypatch.setattr(live_view, "POLL_INTERVAL_S", 0)
+    monkeypatch.setattr(live_view.LIVE_DETAILS, "find", lambda _: None)
     monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
-    status_command.watch_status(make_client(status, replace(status, name="Mill \x1b[2J")))
+    live_view.watch_status(make_client(status, replace(status, name="Mill \x1b[2J")))
     output = capsys.readouterr().out
     assert output.count("1,234") == 2
     assert "\x1b[2J" not in output.replace("\x1b[2J\x1b[H", "")
