@@ -6,7 +6,7 @@ import click
 
 from coopnode.common.errors import NodeError
 from coopnode.common.safe_text import sanitize_text
-from coopnode.node.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
+from coopnode.node.catalog.rpc_schemas import AuthorFault, ReplicationStatus
 from coopnode.node.cli import output
 from coopnode.node.cli.commands.sync import print_transfers
 from coopnode.node.cli.context import CliContext, define_command
@@ -141,10 +141,3 @@ def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
     sent = output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
     return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
-
-
-def _print_publish_result(result: PublishResult, message: str) -> None:
-    output.exit_if_json(result)
-    if result.publication.state == "ready":
-        output.print_line(message)
-    output.print_publication_status(result.publication)
