@@ -114,6 +114,8 @@ def check_figures(year: TradingYear) -> None:
     assert year.get_tables(COOP, "2028")["tax_due"] == []
     assert year.export("anna", "2028", "journal").count("Valley eG,assets:money") == 1
     assert year.export(COOP, "2028", "journal").count("anna,assets:treasury") == 1
+    assert year.get_tables("bert", ALWAYS)["pending_input_tax"] == []
+    assert "Assets:Treasury  80.00 EUR" in year.export(COOP, "2028").split("\n\n")[1]
     assert "FF-1,,Far Foods" in year.export("bert", "2027", "purchases")
     assert year.ask_hledger("bert", "2028", "payee:Valley")["Assets:Cash and bank"] == 2_000
     names = ("fees", "contributions", "result", "tax", "held", "balance")
@@ -166,6 +168,7 @@ def test_buyers_books_have_prepaid_credit_a_taxed_rebate_and_the_invoice(year: T
     names = ("Assets:Cash and bank", "Assets:Prepaid credit", "Assets:Input tax", "Income")
     assert [balances[name] for name in names] == [-100_000, 88_100, 1_900 - 380, -2_000]
     assert year.get_annual_figures("2027")["tax"] == 0
+    assert year.get_tables("bert", "2027")["purchases"] == [("Germany", "Taxable", "19", 8_000, 1_520)]
     file = ZipFile(BytesIO(year.run("bert", ExportBooks, period="2027", format="zip")["content"]))
     assert sum(name.startswith("purchases/") for name in file.namelist()) == 2
 
@@ -215,11 +218,21 @@ def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year
     set_time(year.env, "2028-01-20T09:00Z")
     context = year.env.net["bert"].context
     assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [400]
+    assert year.run("bert", GetAnnualReport)["refunds_due"]["EUR"]["minor"] == 400
     year.record("patronage_refund", "4", member="anna", period="2027")
     year.env.send_event("anna", order, "receive_return", lines=[[0, 5]])
     publish_all_accounts(year.env.post)
     clawbacks = context.database.read(compute_clawbacks, context, 2027, "EUR")
     assert clawbacks.total() in (200, 201)
+    (statement,) = year.run("anna", GetStatement, period="2028-01")["statements"]
+    assert [section["kind"] for section in statement["sections"]] == ["fees", "clawback"]
+    year.issue_bills("cara", "2028-01")
+    set_time(year.env, "2028-02-02T09:00Z")
+    year.run(COOP, CloseBooks, period="2028-01", incomplete=True)
+    # Half of the fee is credited, with half of its tax.
+    figures = year.get_annual_figures("2028")
+    assert [figures[name] for name in ("fees", "tax", "refunds")] == [-250, 48, clawbacks.total() - 400]
+    assert year.ask_hledger("anna", "2028")["Income:Patronage refunds"] == figures["refunds"]
     year.run("cara", ReverseJournalEntry, entry=fee, reason="Returned by the bank")
     assert context.database.read(compute_clawbacks, context, 2027, "EUR") == clawbacks
 
@@ -434,7 +447,10 @@ def check_debts(year: TradingYear, orders: list[str]) -> None:
     for name in ("anna", "bert"):
         claim = year.ask_hledger(name, ALWAYS, "payee:Valley")["Assets:Co-op clearing account"]
         coop = year.ask_hledger(COOP, ALWAYS, f"payee:{name}")
-        assert claim == -coop["Assets:Accounts receivable"] - coop["Liabilities:Members"]
         statements = [row for month in MONTHS for row in year.run(name, GetStatement, period=month)["statements"]]
+        assert (
+            sum(row["outstanding"]["minor"] for row in statements)
+            == -coop["Assets:Accounts receivable"] - coop["Liabilities:Members"]
+        )
         signs = {"outstanding": 1, "sold": -1, "sales_credits": 1, "bought": 1, "purchase_credits": -1}
         assert claim == sum(sign * row[field]["minor"] for row in statements for field, sign in signs.items())

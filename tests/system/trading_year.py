@@ -75,8 +75,19 @@ class TradingYear:
         return context.database.read(export_books, context, request).content.decode("utf-8", "replace")
 
     def ask_hledger(self, member: str, period: str, *query: str) -> Counter[str]:
-        """Return the balances of all accounts and their parents, in cents. hledger refuses what does not balance."""
-        command = ["hledger", "-f-", "balance", "--tree", "--no-elide", "-N", "-Ocsv", *query]
+        """Return the changes of all accounts and their parents, in cents. hledger refuses what does not balance."""
+        command = [
+            "hledger",
+            "-f-",
+            "--strict",
+            "balance",
+            "not:tag:opening",
+            "--tree",
+            "--no-elide",
+            "-N",
+            "-Ocsv",
+            *query,
+        ]
         output = subprocess.check_output(command, input=self.export(member, period), text=True)
         rows = csv.reader(output.splitlines()[1:])
         return Counter({account: int(100 * Decimal(amount.split()[0])) for account, amount in rows})

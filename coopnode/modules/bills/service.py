@@ -57,8 +57,9 @@ def load_balances(tx: Transaction, context: NodeContext, month: int) -> dict[Bil
     run = billing_statements.load_statements(tx, context, AccountingPeriod(month, month))
     balances = load_commissions(tx)
     for (member_id, currency), row in run.statements.items():
+        fee_minor = row.fee_minor - row.clawback_minor
         balances[BillKey(FEE, b"", member_id, month, currency)] = BillBalance(
-            row.fee_minor, row.fee_paid_minor, -row.outstanding_minor, row.balance_minor != -row.fee_minor
+            fee_minor, row.fee_paid_minor - row.clawback_minor, -row.outstanding_minor, row.balance_minor != -fee_minor
         )
     return balances
 
@@ -104,8 +105,8 @@ def send_record(mailbox: MessageBox, record: BillRecord, private: Mapping[str, b
         mailbox.send(BILL, body, thread_id=thread_id, to=[party], private=private)
     if key.charge == FEE:  # so that no other treasurer invoices it again
         invoice = find_invoice(mailbox.tx, msgspec.structs.replace(record, thread_id=thread_id))
-        buyer = {"member": other, "vat_id": invoice.buyer.vat_id if invoice else ""}
-        publish_journal_records(mailbox.tx, mailbox.context, body | buyer | {"kind": journal.INVOICE})
+        buyer = {"vat_id": invoice.buyer.vat_id, "region": invoice.buyer.region} if invoice else {}
+        publish_journal_records(mailbox.tx, mailbox.context, body | buyer | {"kind": journal.INVOICE, "member": other})
     return thread_id
 
 

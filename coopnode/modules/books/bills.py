@@ -18,6 +18,7 @@ from coopnode.shop.invoices.tax_ids import get_vat_country
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month_end
+from coopnode.shop.ledger.taxes import split_combined_tax
 from coopnode.shop.treasury.journal_books import ACCRUAL, add_bill
 
 
@@ -79,4 +80,6 @@ def _build_document(tx: Transaction, context: NodeContext, record: BillRecord) -
         )
         entry = replace(entry, party=other.name, party_vat_id=other.vat_id, country=country, is_foreign=country != home)
         entry = replace(entry, due=str(to_date(invoice.due_ms, zone)) if invoice.due_ms else "")
-    return add_bill(entry, record.key.month, asdict(record))
+    return split_combined_tax(
+        add_bill(entry, record.key.month, asdict(record)), invoice.buyer.region if invoice else ""
+    )

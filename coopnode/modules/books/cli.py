@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.rpc import parse_request
 from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.node.cli import output
-from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.context import CliContext, add_command, is_interactive, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.node.cli.option_types import CURRENCY
 
@@ -63,6 +63,23 @@ def complete_books(state: CliContext, period: str) -> None:
     output.print_line(summary)
 
 
+@add_command(books, "close", "2027-01", "2027 --coop")
+@click.argument("period")
+@click.option("--coop", is_flag=True, help="The co-op's books instead of your shop's.")
+@click.option("--incomplete", is_flag=True, help="Close although something is missing.")
+def close_books(state: CliContext, period: str, *, coop: bool, incomplete: bool) -> None:
+    """Close a period and all before it, for good. Later corrections are booked after it."""
+    with state.open_client() as client:
+        report = client.execute(schemas.GetBookReport(period, coop))
+        for warning in report.warnings:
+            output.print_note(str(warning))
+        if report.warnings and not (incomplete or report.undocumented) and is_interactive():
+            incomplete = click.confirm("Closing cannot be undone. Close anyway?", abort=True, err=True)
+        report = client.execute(schemas.CloseBooks(period, coop, incomplete))
+    output.exit_if_json(report)
+    output.print_line(f"Closed until {report.closed_until}.")
+
+
 def _print_report(report: schemas.BookReport) -> None:
     output.print_line(f"{report.first_day} to {report.last_day}. Closed until: {report.closed_until or '-'}")
     for table in (table for table in report.tables.values() if table.rows):
@@ -83,12 +100,6 @@ def _print_accounts(result: schemas.AccountList) -> None:
     )
 
 
-def _print_closing(report: schemas.BookReport) -> None:
-    for text in (f"Closed until {report.closed_until}.", *report.warnings):
-        output.print_line(str(text))
-
-
 add_operation(books, schemas.ListAccounts, _print_accounts, "")
 add_operation(books, schemas.MapAccount, "Saved.", "revenue --number 200 --name Sales")
 add_operation(books, schemas.GetBookReport, _print_report, "2027-01")
-add_operation(books, schemas.CloseBooks, _print_closing, "2027-01", "2027 --coop")

@@ -85,7 +85,7 @@ def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, can_c
         undocumented=books.undocumented,
         warnings=books.warnings,
         tables=reports.build_tables(
-            books.entries, first, partial(_get_customer, tx, context), books.country, is_in_eu=is_in_eu
+            books.entries, first, partial(_get_party, tx, context), books.country, is_in_eu=is_in_eu
         ),
         can_close=can_close,
     )
@@ -101,7 +101,8 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
     books = _load_books(tx, context, request.period, is_coop=request.coop)
     mapping = load_mapping(tx, is_coop=request.coop)
     mapping.numbers |= {code: number for code, _, number in (text.partition("=") for text in request.accounts)}
-    export = exports.LedgerExport(_select_entries(books, request), books.period, mapping, books.country)
+    entries = [replace(entry, party=_get_party(tx, context, entry)) for entry in _select_entries(books, request)]
+    export = exports.LedgerExport(entries, books.period, mapping, books.country)
     stem = f"{'coop_' if request.coop else ''}{books.period.first}_{books.period.last}"
     warnings = books.warnings
     if request.format == "zip":
@@ -111,7 +112,12 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
             warnings,
         )
     if request.format == "hledger":
-        return schemas.BookFile(f"{stem}.journal", exports.write_hledger(export).encode(), warnings)
+        earlier = (
+            entry
+            for entry in books.entries
+            if entry.day < books.period.first and request.currency in ("", entry.currency)
+        )
+        return schemas.BookFile(f"{stem}.journal", exports.write_hledger(export, earlier).encode(), warnings)
     if request.format == "datev":
         now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
         if any(posting.account is accounts.Account.BAD_DEBT_TAX for entry in export.entries for posting in post(entry)):
@@ -169,7 +175,7 @@ async def _close_on_node(node: NodeRuntime, request: schemas.CloseBooks) -> sche
 @sharing_gil()
 def list_accounts(tx: Transaction, context: NodeContext, request: schemas.ListAccounts) -> schemas.AccountList:
     """Return the accounts that have postings or a mapping."""
-    entries = CoopBooks(tx, context).entries if request.coop else ShopBooks(tx, context, date.max).entries
+    entries = CoopBooks(tx, context).list_all_entries() if request.coop else ShopBooks(tx, context, date.max).entries
     mapping = load_mapping(tx, is_coop=request.coop)
     used = {code for entry in entries for posting in post(entry) for code in (posting.account.value, posting.code)}
     return schemas.AccountList(
@@ -214,7 +220,7 @@ def _load_books(tx: Transaction, context: NodeContext, period_text: str, *, is_c
     period = _parse_period(context, period_text, is_coop=is_coop)
     if is_coop:
         coop = CoopBooks(tx, context)
-        entries = [entry for entry in coop.entries if entry.day <= period.last]
+        entries = [entry for entry in coop.list_all_entries() if entry.day <= period.last]
         country = coop.journal.issuer.get("country") or get_shop_country(tx, context)
         gaps = list(checks.iter_coop_gaps(tx, context, coop, period))
         return _Books(period, entries, coop.closed_until, country, gaps, [], [])
@@ -291,9 +297,11 @@ def _close_coop_books(tx: Transaction, context: NodeContext, request: schemas.Cl
     publish_journal_records(tx, context, *books.list_closing_records(month))
 
 
-def _get_customer(tx: Transaction, context: NodeContext, entry: LedgerEntry) -> str:
-    """Return the name on an entry's order. Unlike one on an invoice, it stays out of the books and can be erased."""
-    if not entry.order or (row := tx.table(OrderTable).get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
+def _get_party(tx: Transaction, context: NodeContext, entry: LedgerEntry) -> str:
+    """Return the name on an entry's invoice, or else on its order. That one stays out of the books, to be erasable."""
+    if entry.party or not entry.order:
+        return entry.party
+    if (row := tx.table(OrderTable).get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
         return ""
     return row.customer or ("" if row.for_guest else CatalogReader(tx, context).get_member_name(row.member_id))
 

@@ -15,8 +15,8 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
-from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.postings import post, sum_postings
+from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
+from coopnode.shop.ledger.postings import is_value_added, post, sum_postings
 from coopnode.shop.orders.addresses import get_address_rules
 from coopnode.shop.payments.views import get_kind_label
 
@@ -84,12 +84,12 @@ _BY_TAX = "place tax_category tax_percent"
 def build_tables(
     entries: Sequence[LedgerEntry],
     first_day: date,
-    get_customer: Callable[[LedgerEntry], str],
+    get_party: Callable[[LedgerEntry], str],
     country: str,
     *,
     is_in_eu: bool,
 ) -> dict[str, ReportTable]:
-    """Return a period's report, given all entries up to its end. *get_customer* names those that no invoice does."""
+    """Return a period's report, given all entries up to its end. *get_party* names an entry's party."""
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
     booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
     supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
@@ -100,12 +100,11 @@ def build_tables(
     ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]
     purchases = [entry for entry in booked if entry.is_purchase and (entry.tax_category or entry.tax_minor)]
     bad_debts = [
-        replace(entry, party=entry.party or get_customer(entry))
+        replace(entry, party=get_party(entry))
         for entry in booked
         if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)
     ]
     advances = (entry for entry in taxed if entry.account is Account.ADVANCES)
-    postponed = (entry for entry in booked if entry.party_account is Account.PENDING_INPUT_TAX)
     has_jurisdictions = not is_in_eu or any(entry.named_taxes for entry in taxed)
     return {
         "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
@@ -117,12 +116,10 @@ def build_tables(
         "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
         "ec_sales": _sum(Message("EC sales list"), ec_sales, "party_vat_id tax_category", _NET),
         "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, _COST, _INPUT_TAX),
-        "pending_input_tax": _sum(
-            Message("Input tax moved to the month of its invoice"), postponed, "party invoice document_day", _INPUT_TAX
-        ),
+        "pending_input_tax": _sum_postponed_tax(booked),
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
         "payments": _sum_payments(entry for entry in booked if entry.is_sale and entry.paid_minor),
-        **_build_open_items(entries, get_customer),
+        **_build_open_items(entries, get_party),
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
@@ -134,7 +131,7 @@ def get_account_name(code: str) -> str:
 
 
 def _build_open_items(
-    entries: Sequence[LedgerEntry], get_customer: Callable[[LedgerEntry], str]
+    entries: Sequence[LedgerEntry], get_party: Callable[[LedgerEntry], str]
 ) -> dict[str, ReportTable]:
     claims = defaultdict(list)
     for entry in entries:
@@ -148,7 +145,7 @@ def _build_open_items(
             latest = next((entry for entry in reversed(claim) if entry.type in ("invoice", "receipt")), claim[0])
             if latest.account is Account.FEE_INCOME:  # a balance, not one invoice
                 latest = replace(latest, invoice="")
-            party = latest.party or get_customer(latest)
+            party = get_party(latest)
             rows = [
                 replace(row, order=latest.order, invoice=latest.invoice, party=party, due=latest.due) for row in claim
             ]
@@ -202,25 +199,49 @@ def _sum_tax_due(entries: Iterable[LedgerEntry], home: str) -> ReportTable:
     return ReportTable(Message("Net tax due"), [_LABELS["place"], *(column.title for column in _TAX_DUE)], rows)
 
 
+def _sum_postponed_tax(entries: Iterable[LedgerEntry]) -> ReportTable:
+    """Return the input tax that has left or entered the period, and not just moved within it."""
+    moved = (entry for entry in entries if entry.party_account is Account.PENDING_INPUT_TAX)
+    table = _sum(
+        Message("Input tax moved to the month of its invoice"), moved, "party invoice document_day", _INPUT_TAX
+    )
+    return replace(table, rows=[row for row in table.rows if row.amounts[0].minor])
+
+
 def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
     """Return what a sales tax return asks for. A sale counts under each of its taxes, an export under none."""
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
         for tax in entry.taxes if entry.tax_category != "G" else ():
             amounts = sums[tax.place, tax.name, entry.currency]
-            amounts["exempt" if tax.percent == "0" else "taxable"] -= sum_postings([entry], *_NET.accounts)
+            amounts[_classify_sale(entry, tax)] -= sum_postings([entry], *_NET.accounts)
             amounts["tax"] += tax.tax_minor
+    titles = {
+        "taxable": Message("Taxable sales"),
+        "zero_rated": Message("Zero-rated"),
+        "exempt": Message("Exempt sales"),
+        "tax": _TAX.title,
+    }
+    if not any(amounts["zero_rated"] for amounts in sums.values()):
+        del titles["zero_rated"]
     rows = [
         _build_row(
             [place, name],
             [_get_place_name(place), name],
-            (amounts[key] for key in ("taxable", "exempt", "tax")),
+            (amounts[key] for key in titles),
             currency,
         )
         for (place, name, currency), amounts in sorted(sums.items())
     ]
-    columns = [_LABELS["place"], Message("Tax name"), Message("Taxable sales"), Message("Exempt sales"), _TAX.title]
+    columns = [_LABELS["place"], Message("Tax name"), *titles.values()]
     return ReportTable(Message("Tax by jurisdiction"), columns, rows)
+
+
+def _classify_sale(sale: LedgerEntry, tax: BookedTax) -> str:
+    if tax.percent != "0":
+        return "taxable"
+    # Only under a VAT do the two differ: a zero-rated sale keeps the right to deduct input tax.
+    return "zero_rated" if sale.tax_category in ("S", "Z", "K") and is_value_added(tax) else "exempt"
 
 
 def _sum_payments(payments: Iterable[LedgerEntry]) -> ReportTable:

@@ -115,7 +115,8 @@ class CloseBooks(RpcRequest[BookReport], tag="books.close"):
     permission = Permission.INVOICES_WRITE
     period: str
     coop: _CoopFlag = False
-    incomplete: Annotated[bool, Option("Close the co-op's books although something is missing.")] = False
+    incomplete: bool = False
+    """Whether to close the co-op's books although something is missing."""
 
     def list_permissions(self) -> list[Permission]:
         """The result is the report, and the co-op's closing is part of the treasury."""

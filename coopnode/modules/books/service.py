@@ -31,6 +31,8 @@ from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.journal_books import ACCRUAL
 
 _ALL_ROWS = 2**31 - 1
+_NOT_YET_MS = 2**47
+"""After every period, in the year 6429: the date of a delivery that has not happened."""
 
 
 class ShopBooks:
@@ -115,11 +117,11 @@ class ShopBooks:
         if row.side == OrderSide.BUYER:
             seller = self._catalog.get_member_name(row.member_id)
             base = replace(base, is_purchase=True, account=Account.PURCHASES, party=seller)
-        dates = tax_dates.date_documents(order, self.read_ms)
+        dates = tax_dates.date_documents(order, _NOT_YET_MS)
         delivered = list(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
-        early = tax_dates.is_taxed_on_invoice(order) and tax_dates.date_documents(order, self.read_ms, by_invoice=True)
-        if early and early != dates:
-            invoiced = list(order_entries.iter_entries(self._tx, order, base, early, self._zone))
+        taxed = tax_dates.date_documents(order, self.read_ms, by_invoice=tax_dates.is_taxed_on_invoice(order))
+        if taxed != dates:
+            invoiced = list(order_entries.iter_entries(self._tx, order, base, taxed, self._zone))
         else:
             invoiced = delivered
         entries = self._book(invoiced)

@@ -17,6 +17,7 @@ from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.journal_books import REBATE_SHARE
 from coopnode.shop.treasury.operations import parse_period
+from coopnode.shop.treasury.payouts import PayoutCheck
 from coopnode.shop.treasury.totals import AccountingPeriod
 
 
@@ -47,7 +48,8 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
         for proposal in load_final_proposals(tx, outcome)
     ]
     eligible_count = sum(row.eligible_count for row in decisions)
-    books = CoopBooks(tx, context)
+    payouts = PayoutCheck(tx, context)
+    books = payouts.books
     days = DateRange.from_months(period.first, period.last)
     currencies = {entry.currency for entry in books.entries if entry.day <= days.last}
     currencies |= {row.currency for row in books.uninvoiced if period.contains(row.month)}
@@ -60,6 +62,7 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
         turnout_percent=100 * sum(row.voter_count for row in decisions) // eligible_count if eligible_count else None,
         decisions=decisions,
         finances={currency: _list_figures(books, days, currency) for currency in sorted(currencies)},
+        refunds_due={currency: _sum_refunds_due(payouts, year, currency) for currency in sorted(currencies)},
         is_closed=books.closed_until is not None and books.closed_until >= days.last,
     )
 
@@ -68,15 +71,19 @@ def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[Annu
     until_end = [entry for entry in books.entries if entry.currency == currency and entry.day <= year.last]
     booked = year.select(until_end)
     shares = (entry for entry in booked if entry.type == REBATE_SHARE)
-    figures = (
-        ("trade", Message("Sales"), books.sum_sales(year, currency)),
+    trade = (
+        ("trade", Message("Members' own sales, without tax and shipping"), books.sum_sales(year, currency)),
         ("divided_rebates", Message("Rebates divided among members"), -sum_postings(shares, Account.MEMBERS)),
+    )
+    result = (
         ("fees", Message("Fees"), -sum_postings(booked, Account.FEE_INCOME, Account.ROUNDING)),
         ("contributions", Message("Contributions"), -sum_postings(booked, Account.CONTRIBUTION_INCOME)),
         ("rebates", Message("Rebates kept by the co-op"), -sum_postings(booked, Account.REBATES)),
         ("expenses", Message("Expenses"), -sum_postings(booked, Account.GENERAL_EXPENSE)),
         ("refunds", Message("Patronage refunds paid"), -sum_postings(booked, Account.PATRONAGE_EXPENSE)),
         ("result", Message("Result of the year"), -sum_postings(booked, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)),
+    )
+    funds = (
         ("capital", Message("Share capital"), -sum_postings(until_end, Account.CAPITAL)),
         ("held", Message("Held for members"), -sum_postings(until_end, Account.MEMBERS)),
         ("tax", Message("Tax payable"), -sum_postings(until_end, *TAX_ACCOUNTS)),
@@ -84,4 +91,19 @@ def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[Annu
         ("unpaid_fees", Message("Less fees not yet received"), -sum_postings(until_end, Account.RECEIVABLE)),
         ("balance", Message("Closing balance"), sum_postings(until_end, Account.TREASURY)),
     )
-    return [AnnualFigure(name, label, PriceSchema.from_minor(minor, currency)) for name, label, minor in figures]
+    sections = (
+        (Message("Members' trade"), trade),
+        (Message("The co-op's income and expenses"), result),
+        (Message("Funds at the end of the year"), funds),
+    )
+    return [
+        AnnualFigure(name, label, PriceSchema.from_minor(minor, currency), heading)
+        for heading, figures in sections
+        for name, label, minor in figures
+    ]
+
+
+def _sum_refunds_due(payouts: PayoutCheck, year: int, currency: str) -> PriceSchema:
+    refunds = payouts.get_refunds(year, currency)
+    unpaid = (minor - payouts.get_refund_paid_minor(member, year, currency) for member, minor in refunds.items())
+    return PriceSchema.from_minor(sum(max(0, minor) for minor in unpaid), currency)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -84,8 +85,12 @@ def _print_report(report: schemas.AnnualReport) -> None:
         for row in report.decisions
     )
     output.print_table(("vote", "passed", ">voters"), rows, empty="No votes.")
-    for figures in report.finances.values():
-        output.print_table(("item", ">amount"), ((str(row.label), row.amount.text) for row in figures))
+    for currency, figures in report.finances.items():
+        for heading, section in groupby(figures, lambda row: str(row.heading)):
+            output.print_line()
+            output.print_table((heading, ">amount"), ((str(row.label), row.amount.text) for row in section))
+        if (due := report.refunds_due[currency]).minor:
+            output.print_line(f"Patronage refunds for this year that are still due today: {due.text}")
 
 
 add_operation(ownership, schemas.GetShareRegister, _print_register, "")

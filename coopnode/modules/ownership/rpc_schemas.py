@@ -96,6 +96,8 @@ class AnnualFigure(Struct):
     name: str
     label: Message
     amount: PriceSchema
+    heading: Message
+    """Of its section, whose figures are consecutive."""
 
 
 class AnnualReport(Struct):
@@ -111,6 +113,8 @@ class AnnualReport(Struct):
     decisions: list[DecisionView]
     finances: dict[str, list[AnnualFigure]]
     """By currency."""
+    refunds_due: dict[str, PriceSchema]
+    """The year's patronage refunds that are unpaid today. They grow as fees come in, so no closing fixes them."""
     is_closed: bool
     """Whether the treasurer has closed the year. Until then, its figures are provisional."""
 

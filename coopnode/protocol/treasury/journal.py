@@ -119,7 +119,9 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
         "member": OPTIONAL_FIELDS["member"],
         "month": validation.integer(0, MAX_MONTH),
         "currency": FIELDS["currency"],
-        **dict.fromkeys(("fee_minor", "sales_minor"), validation.integer(-(2**62), 2**62)),
+        **dict.fromkeys(
+            ("fee_minor", "sales_minor", "clawback_minor", "trade_minor"), validation.integer(-(2**62), 2**62)
+        ),
     },
     CLOSING: {
         "month": OPTIONAL_FIELDS["month"],
@@ -153,13 +155,16 @@ class RebateDivision(Struct, frozen=True):
 
 
 class FeeAccrual(Struct, frozen=True):
-    """A member's fee for a month, as far as it is not invoiced, and the sales on which the fee is due."""
+    """What the sales reports add to a member's month: the uninvoiced fee, the sales that bear it, and other debts."""
 
     member: bytes
     month: int
     currency: str
     fee_minor: int
     sales_minor: int
+    clawback_minor: int = 0
+    trade_minor: int = 0
+    """Centrally billed sales less purchases."""
 
     @property
     def key(self) -> tuple[bytes, int, str]:

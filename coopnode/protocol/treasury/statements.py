@@ -60,6 +60,8 @@ class MemberStatement:
 
     rebate_minor: int = 0
     """Its part of the suppliers' rebates that were divided in the period."""
+    clawback_minor: int = 0
+    """The part of `fee_minor` that takes back a patronage refund. It pays for no service, so it is not invoiced."""
 
     @property
     def balance_minor(self) -> int:

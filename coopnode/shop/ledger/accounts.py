@@ -31,6 +31,8 @@ class Account(StrEnum):
     DEFERRED = "liabilities:deferred"
     PREPAID = "liabilities:prepaid"
     MEMBERS = "liabilities:members"
+    CENTRAL_BILLING = "liabilities:central-billing"
+    """Between the buyer's and the seller's account with the co-op. Its balance is always 0."""
     OUTPUT_TAX = "liabilities:tax"
     TAX_OFFICE = "liabilities:tax:office"
     """The tax of the periods for which a payment was made, less those payments."""
@@ -100,6 +102,7 @@ _NAMES: dict[str, Message] = {
     Account.DEFERRED: Message("Deferred revenue"),
     Account.PREPAID: Message("Prepaid credit"),
     Account.MEMBERS: Message("Members"),
+    Account.CENTRAL_BILLING: Message("Central billing"),
     Account.OUTPUT_TAX: Message("Tax payable"),
     Account.TAX_OFFICE: Message("Tax office"),
     Account.CAPITAL: Message("Shares"),

@@ -19,6 +19,7 @@ from coopnode.shop.ledger.mapping import AccountMapping, look_up
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end
 from coopnode.shop.ledger.postings import OFFSET_METHOD, post
 
+_HLEDGER_TYPES = {"assets": "A", "liabilities": "L", "equity": "E", "revenue": "R", "income": "R", "expenses": "X"}
 _MAX_QUICKBOOKS_ROWS = 1_000
 _MAX_XERO_ROWS = 300
 _XERO_UNTAXED = {"AU": "BAS Excluded", "GB": "No VAT", "NZ": "No GST"}
@@ -45,9 +46,22 @@ class LedgerExport(Struct, frozen=True):
         return currency
 
 
-def write_hledger(export: LedgerExport) -> str:
-    """Return a journal for hledger and Ledger."""
-    lines = []
+def write_hledger(export: LedgerExport, earlier: Iterable[LedgerEntry] = ()) -> str:
+    """Return a journal for hledger and Ledger, which opens with the balances of the *earlier* entries."""
+    opening = _sum_opening_balances(earlier)
+    used = {*opening, *((posting.code, entry.currency) for entry in export.entries for posting in post(entry))}
+    if not used:
+        return ""
+    codes = sorted({code for code, _ in used}, key=accounts.get_position)
+    names = {code: _sanitize(export.get_name(code)) for code in codes}
+    types = {name: _HLEDGER_TYPES[code.partition(":")[0]] for code, name in names.items()}
+    lines = sorted({f"commodity {currency}" for _, currency in used})
+    lines += (f"account {name}\n    ; type: {account_type}" for name, account_type in types.items())
+    lines.append("")
+    if opening:
+        lines.append(f"{export.period.first} * Opening balances  ; opening:")
+        lines += (f"    {names[code]}  {format_minor(minor, currency)}" for (code, currency), minor in opening.items())
+        lines.append("")
     for entry in export.entries:
         note = _sanitize(f"{entry.type.replace('_', ' ')} {entry.order} {entry.description}")
         code = _sanitize(entry.number or entry.invoice or entry.payment_id).replace(")", "]")
@@ -55,7 +69,7 @@ def write_hledger(export: LedgerExport) -> str:
         lines.append(f"{entry.day} * ({code}) {_sanitize(entry.party) or '-'} | {note}{tags}")
         for posting in post(entry):
             amount = format_minor(posting.amount_minor, entry.currency)
-            lines.append(f"    {_sanitize(export.get_name(posting.code))}  {amount}")
+            lines.append(f"    {names[posting.code]}  {amount}")
         lines.append("")
     return "\n".join(lines)
 
@@ -147,6 +161,16 @@ def require_numbers(codes: Iterable[str], get_number: Callable[[str], str]) -> d
             names=", ".join(missing),
         )
     return numbers
+
+
+def _sum_opening_balances(entries: Iterable[LedgerEntry]) -> dict[tuple[str, str], int]:
+    """Return the balances by code and currency. The result so far is equity, so that the period's own starts at 0."""
+    balances = Counter[tuple[str, str]]()
+    for entry in entries:
+        for posting in post(entry):
+            is_result = posting.account in accounts.INCOME_ACCOUNTS + accounts.EXPENSE_ACCOUNTS
+            balances[accounts.Account.RETAINED if is_result else posting.code, entry.currency] += posting.amount_minor
+    return {key: minor for key, minor in sorted(balances.items()) if minor}
 
 
 def _iter_monthly_totals(export: LedgerExport, max_rows: int) -> Iterator[tuple[date, str, int]]:

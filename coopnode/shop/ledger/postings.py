@@ -49,7 +49,12 @@ def sum_postings(entries: Iterable[LedgerEntry], *accounts: Account) -> int:
 
 def is_deductible(purchase: LedgerEntry, tax: BookedTax) -> bool:
     """Return whether the buyer gets back one of a purchase's taxes."""
-    return purchase.deducts_tax and not tax.place.startswith(_RETAIL_SALES_TAX_PLACES)
+    return purchase.deducts_tax and is_value_added(tax)
+
+
+def is_value_added(tax: BookedTax) -> bool:
+    """Return whether a tax is a VAT or GST, and not a retail sales tax."""
+    return not tax.place.startswith(_RETAIL_SALES_TAX_PLACES)
 
 
 def _iter_postings(entry: LedgerEntry) -> Iterator[Posting]:

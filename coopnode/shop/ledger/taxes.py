@@ -8,10 +8,15 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry, add_up
 from coopnode.shop.ledger.periods import ONE_DAY, get_month
 from coopnode.shop.ledger.postings import is_deductible, sum_postings
+
+_GST_PERCENT = 5
+_PROVINCIAL_TAXES = {"CA-BC": ("PST", 7), "CA-MB": ("RST", 7), "CA-SK": ("PST", 6)}
+"""The name and percentage of each retail sales tax that is charged beside Canada's GST."""
 
 
 def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerEntry]:
@@ -37,6 +42,19 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
         yield replace(-due, type="input_tax_postponed")
         # On the same day the two cancel out, and undo a closed postponement whose date was wrong.
         yield replace(due, type="input_tax_due", day=day if get_month(day) > get_month(entry.day) else entry.day)
+
+
+def split_combined_tax(bill: LedgerEntry, region: str) -> LedgerEntry:
+    """Split a bill's one rate if it is GST plus the tax of the buyer's province, which has a return of its own."""
+    place = f"{bill.country}-{region}"
+    name, percent = _PROVINCIAL_TAXES.get(place, ("", 0))
+    if not name or bill.tax_percent != str(_GST_PERCENT + percent):
+        return bill
+    if bill.tax_minor < 0:
+        return -split_combined_tax(-bill, region)
+    federal_minor, provincial_minor = allocate_by_weight(bill.tax_minor, (_GST_PERCENT, percent))
+    federal = BookedTax(bill.country, "GST", str(_GST_PERCENT), federal_minor)
+    return replace(bill, named_taxes=(federal, BookedTax(place, name, str(percent), provincial_minor)))
 
 
 def name_taxes(bills: Iterable[LedgerEntry], others: Iterable[LedgerEntry]) -> Iterator[LedgerEntry]:
@@ -98,4 +116,5 @@ def _iter_clearings(settled: list[LedgerEntry], payment: LedgerEntry) -> Iterato
             country=total.country,
             tax_percent=total.tax_percent,
             tax_minor=-total.tax_minor,
+            named_taxes=(-total).named_taxes,
         )

@@ -31,6 +31,7 @@ from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.journal_books import format_statement_number
 from coopnode.shop.treasury.rpc_schemas import (
     CurrencyStatementsView,
     DetailedStatementView,
@@ -78,11 +79,11 @@ def build_statement_report(
     catalog = CatalogReader(tx, context)
     rows = _build_statement_views(run, catalog)
     account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
-    prefix = f"{period.last if period.first == period.last else period.last // 100}-{member_id.hex()[:8].upper()}"
+    month_or_year = period.last if period.first == period.last else period.last // 100
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:
         is_own = member_id == context.member_id
-        number = f"{prefix}-{row.currency}"
+        number = format_statement_number(month_or_year, member_id, row.currency)
         items = (
             _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
         )
@@ -140,6 +141,7 @@ def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[Me
             purchase_credits=PriceSchema.from_minor(statement.purchase_credits_minor, currency),
             rebates=PriceSchema.from_minor(statement.rebate_minor, currency),
             fee=PriceSchema.from_minor(statement.fee_minor, currency),
+            clawback=PriceSchema.from_minor(statement.clawback_minor, currency),
             balance=PriceSchema.from_minor(statement.balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
         )
@@ -170,7 +172,7 @@ def _iter_public_items(run: StatementRun, member_id: bytes, statement: MemberSta
             yield "sales", line.billed.net_minor, line.buyer, None, ""
         elif (line.currency, line.buyer) == (statement.currency, member_id):
             yield "purchases", -line.billed.net_minor, line.seller, None, ""
-    yield "fees", -statement.fee.minor, None, None, ""
+    yield "fees", statement.clawback.minor - statement.fee.minor, None, None, ""
 
 
 def _build_sections(
@@ -180,6 +182,7 @@ def _build_sections(
     price = partial(PriceSchema.from_minor, currency=statement.currency)
     rows = list(items)
     rows.append(("rebates", statement.rebates.minor, None, None, ""))
+    rows.append(("clawback", -statement.clawback.minor, None, None, ""))
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []
     titles = {
@@ -189,6 +192,7 @@ def _build_sections(
         "commissions_owed": _("Commissions owed"),
         "rebates": _("Supplier rebates"),
         "fees": _("Fees"),
+        "clawback": _("Patronage refund taken back after returns"),
         "adjustments": _("Unconfirmed amounts and fee adjustments"),
     }
     for kind, title in titles.items():

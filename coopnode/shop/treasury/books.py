@@ -9,7 +9,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from msgspec.structs import asdict, replace
@@ -21,14 +21,14 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.protocol.treasury.statements import MemberStatement, build_statements
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import DateRange, get_month_end
 from coopnode.shop.ledger.postings import OFFSET_METHOD, sum_postings
 from coopnode.shop.ledger.taxes import iter_tax_settlements
 from coopnode.shop.treasury import reports
-from coopnode.shop.treasury.journal_books import JournalBooks
+from coopnode.shop.treasury.journal_books import CLAWBACK, JournalBooks
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 _MEMBER_ACCOUNTS = {
@@ -41,6 +41,8 @@ _MEMBER_ACCOUNTS = {
 }
 """The member's account for each of the co-op's. What the co-op buys from a member is among their sales already."""
 _ALL_MONTHS = AccountingPeriod(0, journal.MAX_MONTH)
+_CURRENCY = re.compile("[A-Z]{3}")
+"""A member can report any text as a currency."""
 _FeeKey = tuple[bytes, int, str]
 """(member ID, month, currency)"""
 
@@ -60,12 +62,20 @@ class CoopBooks(JournalBooks):
 
     @cached_property
     def entries(self) -> list[LedgerEntry]:
-        """All entries, oldest first."""
+        """The entries, oldest first, without the trade between members, which changes no account's balance."""
         accrued = (
-            self._apply_closings(record_id, self._build_accrual(row)) for record_id, row in self._iter_accruals()
+            self._apply_closings(record_id, entry)
+            for record_id, row in self._iter_accruals()
+            for entry in self._build_charges(row)
         )
         booked = _sort_entries((*self.recorded, *accrued))
         return _sort_entries((*booked, *iter_tax_settlements(booked)))
+
+    def list_all_entries(self) -> list[LedgerEntry]:
+        """Return `entries` with the trade, so that a member's accounts equal their statements. Reads every report."""
+        rows = (*self.journal.accruals.items(), *((b"", row) for row in self._list_open_trade()))
+        trade = (self._apply_closings(record_id, self._build_trade(row)) for record_id, row in rows)
+        return _sort_entries((*self.entries, *trade))
 
     @cached_property
     def uninvoiced(self) -> list[FeeAccrual]:
@@ -75,7 +85,8 @@ class CoopBooks(JournalBooks):
     def sum_statements(self, months: AccountingPeriod) -> dict[tuple[bytes, str], MemberStatement]:
         """Return the postings to each member's accounts for some months' statements, by member ID and currency."""
         sums = defaultdict[tuple[bytes, str], MemberStatement](MemberStatement)
-        for entry in (*self.recorded, *map(self._build_accrual, self._list_uninvoiced(months))):
+        accrued = (entry for row in self._list_uninvoiced(months) for entry in self._build_charges(row))
+        for entry in (*self.recorded, *accrued):
             if not (entry.statement_month and months.contains(entry.statement_month)):
                 continue
             statement = sums[bytes.fromhex(entry.order_id), entry.currency]
@@ -85,6 +96,8 @@ class CoopBooks(JournalBooks):
             else:
                 statement.fee_minor += sum_postings([entry], Account.RECEIVABLE)
                 statement.rebate_minor -= sum_postings([entry], Account.MEMBERS)
+            if entry.type == CLAWBACK:
+                statement.clawback_minor += sum_postings([entry], Account.RECEIVABLE)
         return {key: statement for key, statement in sums.items() if statement != MemberStatement()}
 
     def sum_sales(self, period: DateRange, currency: str) -> int:
@@ -98,10 +111,10 @@ class CoopBooks(JournalBooks):
 
     def list_closing_records(self, month: int) -> list[Json]:
         """Return the journal records, in order, that close all months up to one."""
-        accruals = (row for record_id, row in self._iter_accruals() if not record_id and row.month <= month)
+        accruals = [row for record_id, row in self._iter_accruals() if not record_id] + self._list_open_trade()
         last_keys = dict(sorted(self.journal.keys.values()))
         return [
-            *({"kind": journal.ACCRUAL, **asdict(accrual)} for accrual in accruals),
+            *({"kind": journal.ACCRUAL, **asdict(accrual)} for accrual in accruals if accrual.month <= month),
             {"kind": journal.CLOSING, "month": month, "seen": [list(row) for row in last_keys.items()]},
         ]
 
@@ -131,11 +144,17 @@ class CoopBooks(JournalBooks):
         if state.is_member(self._context.member_id):  # A former member no longer gets the journal.
             yield from (entry - entry for entry in closed if entry.id.startswith(prefix) and entry.id not in ids)
 
+    def _build_charges(self, accrual: FeeAccrual) -> list[LedgerEntry]:
+        fee = self._build_accrual(accrual)
+        return [fee, self._build_clawback(accrual)] if accrual.clawback_minor else [fee]
+
     def _iter_own_accruals(self) -> Iterator[LedgerEntry]:
         """Yield each whole fee, and what each invoice takes off it, which a restored closing may not have known."""
         for key, fee_minor in self._sum_fees(_ALL_MONTHS)[0].items():
             if key[0] == self._context.member_id:
                 yield self._build_accrual(FeeAccrual(*key, fee_minor, 0))
+        for key, clawback_minor in self._sum_clawbacks(_ALL_MONTHS).items():
+            yield self._build_clawback(FeeAccrual(*key, 0, 0, clawback_minor))
         for invoice in self.journal.invoices.values():
             accrual = FeeAccrual(*_get_fee_key(invoice), -invoice["amount_minor"], 0)
             yield replace(self._build_accrual(accrual), sent_ms=invoice["at_ms"])
@@ -157,7 +176,34 @@ class CoopBooks(JournalBooks):
         fees, sales = self._sum_fees(months)
         for invoice in self.journal.invoices.values():
             fees[_get_fee_key(invoice)] -= invoice["amount_minor"]
-        return [FeeAccrual(*key, fees[key], sales[key]) for key in sorted(fees) if months.contains(key[1])]
+        clawbacks = self._sum_clawbacks(months)
+        keys = sorted(key for key in {*fees, *clawbacks} if months.contains(key[1]))
+        return [FeeAccrual(*key, fees[key], sales[key], clawbacks[key]) for key in keys]
+
+    def _list_open_trade(self) -> list[FeeAccrual]:
+        """Return the centrally billed trade that no closing has recorded. Like a statement, it needs both reports."""
+        trades = TradeSnapshot(self._tx, self._context.require_coop()).apply_audits()
+        amounts = Counter[_FeeKey]()
+        for line in build_statements(trades.get_accounts(self._limit_months(_ALL_MONTHS)), {}).lines:
+            if _CURRENCY.fullmatch(line.currency):
+                amounts[line.seller, line.month, line.currency] += line.billed.net_minor
+                amounts[line.buyer, line.month, line.currency] -= line.billed.net_minor
+        for accrual in self.journal.accruals.values():
+            amounts[accrual.key] -= accrual.trade_minor
+        return [FeeAccrual(*key, 0, 0, trade_minor=minor) for key, minor in sorted(amounts.items()) if minor]
+
+    def _sum_clawbacks(self, months: AccountingPeriod) -> Counter[_FeeKey]:
+        compute = partial(reports.compute_clawback_fees, self._tx, self._context, self._trades)
+        months = self._limit_months(months)
+        clawbacks = Counter[_FeeKey]()
+        for month in self._trades.list_months(months) if compute(months) else ():
+            for (member_id, currency), minor in compute(AccountingPeriod(month, month)).items():
+                if member_id not in self._lacking_members:
+                    clawbacks[member_id, month, currency] = minor
+        for accrual in self.journal.accruals.values():
+            if accrual.member in self._lacking_members:
+                clawbacks[accrual.key] += accrual.clawback_minor
+        return clawbacks
 
     def _sum_fees(self, months: AccountingPeriod) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
         """Return the fees and the sales, which are complete only for the given months."""
@@ -176,39 +222,39 @@ class CoopBooks(JournalBooks):
 
     def _load_fees(self, months: AccountingPeriod) -> tuple[Counter[_FeeKey], Counter[_FeeKey]]:
         """Return the fees and the sales according to the members' reports."""
-        tx = self._tx
-        context = self._context
-        trades = self._trades
-        # A member can report any month, and any text as a currency.
-        year_before_founding = to_month(context.require_coop().genesis.time_ms) - 100
-        until_now = AccountingPeriod(
-            max(months.first, year_before_founding), min(months.last, to_month(context.env.now_ms()))
-        )
-        has_clawbacks = bool(reports.compute_clawback_fees(tx, context, trades, until_now))
         fees = Counter[_FeeKey]()
         sales = Counter[_FeeKey]()
-        for month in trades.list_months(until_now):
-            period = AccountingPeriod(month, month)
-            for (member_id, currency), totals in trades.reconcile(period).totals.items():
-                if re.fullmatch("[A-Z]{3}", currency):
+        for month in self._trades.list_months(self._limit_months(months)):
+            for (member_id, currency), totals in self._trades.reconcile(AccountingPeriod(month, month)).totals.items():
+                if _CURRENCY.fullmatch(currency):
                     fees[member_id, month, currency] = totals.fee_minor
                     sales[member_id, month, currency] = totals.sold_minor
-            if has_clawbacks:
-                for (member_id, currency), minor in reports.compute_clawback_fees(tx, context, trades, period).items():
-                    fees[member_id, month, currency] += minor
         return fees, sales
+
+    def _limit_months(self, months: AccountingPeriod) -> AccountingPeriod:
+        """Leave out the months that cannot have trade, since a member can report any."""
+        year_before_founding = to_month(self._context.require_coop().genesis.time_ms) - 100
+        this_month = to_month(self._context.env.now_ms())
+        return AccountingPeriod(max(months.first, year_before_founding), min(months.last, this_month))
 
     def _iter_accruals(self) -> Iterator[tuple[bytes, FeeAccrual]]:
         """Yield the accruals that closings have recorded with their IDs, and then the rest with b""."""
         fees = Counter[_FeeKey]()
         sales = Counter[_FeeKey]()
+        clawbacks = Counter[_FeeKey]()
         for record_id, accrual in self.journal.accruals.items():
             fees[accrual.key] += accrual.fee_minor
             sales[accrual.key] += accrual.sales_minor
+            clawbacks[accrual.key] += accrual.clawback_minor
             yield record_id, accrual
         for due in self.uninvoiced:
-            rest = FeeAccrual(*due.key, due.fee_minor - fees[due.key], due.sales_minor - sales[due.key])
-            if rest.fee_minor or rest.sales_minor:
+            rest = FeeAccrual(
+                *due.key,
+                due.fee_minor - fees[due.key],
+                due.sales_minor - sales[due.key],
+                due.clawback_minor - clawbacks[due.key],
+            )
+            if rest.fee_minor or rest.sales_minor or rest.clawback_minor:
                 yield b"", rest
 
 

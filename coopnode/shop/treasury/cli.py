@@ -223,6 +223,13 @@ def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
         output.print_line("Nothing is outstanding.")
 
 
+def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:
+    amount = format_minor(abs(result.amount.minor), result.amount.currency)
+    direction = "paid to" if result.amount.minor > 0 else "received from"
+    output.print_line(f"Recorded: {amount} {direction} the member. The entry is visible to all members.")
+    output.print_publication_status(result.publication)
+
+
 add_operation(treasury, rpc_schemas.GetTreasuryReport, _print_treasury, "", "2026-12")
 add_operation(
     treasury,
@@ -230,12 +237,7 @@ add_operation(
     "Reversed by {result.id}. Both stay visible.",
     "5be1c09a --reason 'Wrong amount'",
 )
-add_operation(
-    treasury,
-    rpc_schemas.MarkStatementPaid,
-    "Recorded: {result.amount.text}. The entry is visible to all members.",
-    "Mill 2026-12",
-)
+add_operation(treasury, rpc_schemas.MarkStatementPaid, _print_settlement, "Mill 2026-12")
 add_operation(
     treasury,
     rpc_schemas.RequestProof,

@@ -24,9 +24,11 @@ from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Acc
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import ONE_DAY, DateRange, apply_closings, get_month_end
 from coopnode.shop.ledger.postings import OFFSET_METHOD, TREASURY_METHOD, sum_postings
+from coopnode.shop.ledger.taxes import split_combined_tax
 
 ACCRUAL = "accrual"
 """The type of an entry for what is due but not invoiced."""
+CLAWBACK = "patronage_clawback"
 REBATE_SHARE = "rebate_share"
 _ACCOUNTS = {
     JournalEntryKind.FEE: Account.FEE_INCOME,
@@ -41,6 +43,8 @@ _ACCOUNTS = {
     JournalEntryKind.SHARE_REPAYMENT: Account.CAPITAL,
 }
 _MAX_ROUNDING_MINOR = 2
+_MIN_RATED_MINOR = 1_000
+"""Below this net amount, too many rates give the same tax."""
 
 
 class JournalBooks:
@@ -119,6 +123,27 @@ class JournalBooks:
             entry, net_minor=accrual.fee_minor, description=format_month(accrual.month), statement_month=accrual.month
         )
 
+    def _build_clawback(self, accrual: FeeAccrual) -> LedgerEntry:
+        entry = self._build_accrual(accrual)
+        return replace(
+            entry,
+            id=f"clawback {entry.id}",
+            type=CLAWBACK,
+            account=Account.PATRONAGE_EXPENSE,
+            net_minor=accrual.clawback_minor,
+        )
+
+    def _build_trade(self, accrual: FeeAccrual) -> LedgerEntry:
+        entry = self._build_accrual(accrual)
+        return replace(
+            entry,
+            id=f"trade {entry.id}",
+            type="central_billing",
+            account=Account.CENTRAL_BILLING,
+            party_account=Account.MEMBERS,
+            net_minor=-accrual.trade_minor,
+        )
+
     def _build_invoice(self, record_id: bytes, invoice: Mapping[str, Any]) -> LedgerEntry:
         day = to_date(invoice["at_ms"], UTC)
         entry = self._start_entry(record_id.hex(), "", invoice["member"], day, invoice["currency"])
@@ -127,7 +152,8 @@ class JournalBooks:
             vat_id = str(invoice.get("vat_id", ""))  # Release 0.3 did not record it.
             country = get_vat_country(vat_id) or ""
             entry = replace(entry, party_vat_id=vat_id, country=country, is_foreign=country != entry.country)
-        return add_bill(replace(entry, statement_month=invoice["month"]), invoice["month"], invoice)
+        entry = add_bill(replace(entry, statement_month=invoice["month"]), invoice["month"], invoice)
+        return split_combined_tax(entry, str(invoice.get("region", "")))
 
     def _build_payment(self, payment: JournalEntry) -> LedgerEntry:
         day = _get_day(payment)
@@ -152,6 +178,8 @@ class JournalBooks:
             # Nothing was due before, so the payment is its own charge.
             entry = replace(entry, net_minor=payment.amount_minor - payment.tax_minor, tax_minor=payment.tax_minor)
             entry = replace(entry, country=self.journal.get_country(payment.at_ms))
+        if payment.kind is JournalEntryKind.REBATE:
+            return _add_rate(entry, payment)
         if payment.kind is JournalEntryKind.EXPENSE:
             return replace(entry, is_purchase=True, deducts_tax=True)
         return entry if payment.kind in journal.INCOME_KINDS else -entry
@@ -168,6 +196,7 @@ class JournalBooks:
                 document_day=to_date(division.at_ms, UTC),
                 sent_ms=division.at_ms,
                 statement_month=to_month(division.at_ms),
+                invoice=format_statement_number(to_month(division.at_ms), member_id, rebate.currency),
                 account=Account.REBATES,
                 party_account=Account.MEMBERS,
                 net_minor=tax_minor - part_minor,
@@ -175,7 +204,12 @@ class JournalBooks:
                 country=self.journal.get_country(rebate.at_ms),
                 description=get_payee(rebate, self._get_member_name),
             )
-            yield division.entry_id, entry
+            yield division.entry_id, _add_rate(entry, rebate)
+
+
+def format_statement_number(period: int, member_id: bytes, currency: str) -> str:
+    """Return the number of a member's statement for a month (YYYYMM) or a year."""
+    return f"{period}-{member_id.hex()[:8].upper()}-{currency}"
 
 
 def get_payee(entry: JournalEntry, get_member_name: Callable[[bytes], str]) -> str:
@@ -204,6 +238,17 @@ def add_bill(entry: LedgerEntry, month: int, bill: Mapping[str, Any]) -> LedgerE
         tax_minor=tax_minor,
         rounding_minor=bill["amount_minor"] - net_minor - tax_minor,
     )
+
+
+def _add_rate(entry: LedgerEntry, rebate: JournalEntry) -> LedgerEntry:
+    """Add the whole percentage that gives a rebate's tax exactly, if there is one. The journal has only amounts."""
+    net_minor = rebate.amount_minor - rebate.tax_minor
+    if net_minor < _MIN_RATED_MINOR:
+        return entry
+    percent = round(Fraction(100 * rebate.tax_minor, net_minor))
+    if not percent or round(Fraction(100 * rebate.amount_minor, 100 + percent)) != net_minor:
+        return entry
+    return replace(entry, tax_category=TaxCategory.STANDARD.value, tax_percent=str(percent))
 
 
 def _get_day(payment: JournalEntry) -> date:

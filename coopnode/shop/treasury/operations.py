@@ -249,7 +249,9 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
     period = parse_period(request.period, context.env.now_ms())
     days = DateRange.from_months(period.first, period.last)
-    export = exports.LedgerExport(days.select(CoopBooks(tx, context).entries), days, load_mapping(tx, is_coop=True))
+    export = exports.LedgerExport(
+        days.select(CoopBooks(tx, context).list_all_entries()), days, load_mapping(tx, is_coop=True)
+    )
     return TreasuryExport(exports.write_cash_book(export) if request.format == "csv" else exports.write_hledger(export))
 
 

@@ -191,6 +191,8 @@ class MemberStatementView(NamedMember):
     purchase_credits: PriceSchema
     rebates: PriceSchema
     fee: PriceSchema
+    clawback: PriceSchema
+    """The part of `fee` that takes back a patronage refund."""
     balance: PriceSchema
     outstanding: PriceSchema
 

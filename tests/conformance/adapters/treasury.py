@@ -66,7 +66,10 @@ def op_closings(inputs: VectorInput) -> VectorOutput:
             [closing.month, sorted(key.decode() for author, key in built.keys.values() if closing.covers(author, key))]
             for closing in built.closings
         ],
-        "accrued": [[row.key[0].hex(), *row.key[1:], row.fee_minor] for row in built.accruals.values()],
+        "accrued": [
+            [row.key[0].hex(), *row.key[1:], row.fee_minor, row.clawback_minor, row.trade_minor]
+            for row in built.accruals.values()
+        ],
     }
 
 

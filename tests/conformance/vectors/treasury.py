@@ -208,6 +208,7 @@ def build_treasury_vectors() -> list[Vector]:
         january = {"at_ms": 1_800_000_000_000}
         gift = {"kind": "contribution", "at_ms": 1, "amount_minor": 100, "currency": "EUR"}
         fee = {"kind": "accrual", "member": B, "month": 202611, "currency": "EUR", "fee_minor": -5, "sales_minor": -90}
+        fee |= {"clawback_minor": 4, "trade_minor": -107}
         rows = [(A, "a1", gift), (A, "a2", fee | january), (A, "a9", gift), (B, "b1", gift), (B, "b2", gift)]
         for index, month in enumerate(months, 3):
             rows.append((A, f"a{index}", {"kind": "closing", "month": month, "seen": [[B, b"b1"]], **january}))

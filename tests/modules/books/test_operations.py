@@ -40,12 +40,18 @@ def test_advance_bears_tax_until_the_goods_are_supplied(env: OrderEnvironment) -
     order = sell_for_cash(env, is_paid=False, is_handed_over=False)
     env.send_event("anna", order, "confirm_payment", amount_minor=1_725)
     run(env, IssueInvoice, order=order)
+    assert report(env, "result") == [("EUR", 0, 0, 0)]
     set_time(env, "2027-04-02T10:00Z")
     assert "once you record the delivery" in str(run(env, CloseBooks, period="2027-03")["warnings"])
     env.send_event("anna", order, "shipment", status="delivered")
     half = [("DE", "S", "19", 1_000, 190), ("DE", "S", "7", 500, 35)]
     assert report(env, "tax") == report(env, "tax", "2027-04") == half
     assert (report(env, "sales"), report(env, "sales", "2027-04")) == ([], [("EUR", 3_000, 450, 0, 3_450)])
+
+
+def test_exported_advance_names_its_customer(env: OrderEnvironment) -> None:
+    sell_for_cash(env, is_handed_over=False, customer={"name": "Ida Roth"})
+    assert b"Ida Roth | advance" in export(env, "hledger")
 
 
 def test_invoice_and_credit_note_are_booked_when_the_goods_moved(env: OrderEnvironment) -> None:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
 from coopnode.shop.ledger.postings import post, sum_postings
-from coopnode.shop.ledger.taxes import iter_tax_settlements, name_taxes
+from coopnode.shop.ledger.taxes import iter_tax_settlements, name_taxes, split_combined_tax
 
 DAY = date(2027, 1, 20)
 BILL = LedgerEntry("a", "invoice", DAY, DAY, "CAD", country="CA", tax_percent="5", net_minor=1_000, tax_minor=50)
@@ -32,3 +32,9 @@ def test_payment_clears_the_months_that_it_matches_or_else_all_past_ones(paid_mi
     entries += list(iter_tax_settlements(entries))
     accounts = Account.OUTPUT_TAX, Account.INPUT_TAX, Account.TAX_OFFICE
     assert [sum_postings(entries, account) for account in accounts] == balances
+
+
+def test_only_the_federal_part_of_a_combined_rate_is_deducted() -> None:
+    fee = replace(BILL, tax_percent="12", tax_minor=120, is_purchase=True, deducts_tax=True)
+    assert [sum_postings([split_combined_tax(bill, "BC")], Account.INPUT_TAX) for bill in (fee, -fee)] == [50, -50]
+    assert split_combined_tax(BILL, "BC") == BILL

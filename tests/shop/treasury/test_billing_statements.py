@@ -126,7 +126,7 @@ def test_treasurer_settles_statements_without_counting_them_as_income(transport:
     assert (treasury["balance"]["minor"], treasury["pass_through"]["minor"], treasury["income"]["minor"]) == (40, 0, 40)
     assert get_balances(transport, "bert", "outstanding") == {"anna": 0, "bert": 0}
     journal = net.run_operation("bert", rpc(ExportJournal))["text"]
-    assert (journal.count("Assets:Treasury"), "Assets:Treasury  -21.00 EUR" in journal) == (2, True)
+    assert (journal.count("  Assets:Treasury"), "Assets:Treasury  -21.00 EUR" in journal) == (2, True)
 
 
 def test_repeated_settlement_is_recorded_once(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
