@@ -19,6 +19,8 @@ MAX_FIELD_CHARS = 4_000
 _FIELD_START = re.compile(r"^:(?:2[0158]|6[01245]|86|NS)[A-Z]?:", re.MULTILINE)
 _TEXT_FIELDS = ("purpose", "additional_purpose", "end_to_end_reference", "transaction_details", "customer_reference")
 _PLACEHOLDERS = (None, "NONREF", "NOTPROVIDED")
+_STRUCTURED_DETAILS = re.compile(r"^:86:\d{3}(?P<separator>[<>~^@])\d\d.*(?:\n(?!:\w{2,3}:).*)*", re.MULTILINE)
+"""Field 86 with numbered subfields, whose separator each bank chooses. The library knows only "?"."""
 _SLASH_NAME = re.compile(r"/NAME/([^/]*)")
 """Dutch and Belgian banks structure field 86 with slashes."""
 
@@ -47,7 +49,7 @@ def _read_statement(block: str) -> BankStatement:
     # Not `mt940.parse`, which opens its argument if that happens to be a file name.
     statement = mt940.models.Transactions(tags={61: Statement()}, options=mt940.Options.all())
     try:
-        statement.parse(block)
+        statement.parse(_STRUCTURED_DETAILS.sub(lambda field: field[0].replace(field["separator"], "?"), block))
     except (RuntimeError, ValueError, ArithmeticError, LookupError) as error:
         field = error.args[-1] if isinstance(error, RuntimeError) else block
         raise ParseError("'{text}' is not valid MT940", text=truncate_input(field)) from error

@@ -86,6 +86,12 @@ def test_batch_entry_adds_up_to_the_booked_amount(amounts: list[str], expected: 
     assert get_amounts(read(camt(entry))) == expected
 
 
+@pytest.mark.parametrize("separator", [b">", b"<", b"~"])
+def test_mt940_subfields_may_have_another_separator(separator: bytes) -> None:
+    data = mt940((950, "Order 2027-00012"), (100, "Order 2027-00013"))
+    assert read(data.replace(b"?", separator)) == read(data)
+
+
 def test_mt940_reversal_of_a_credit_is_a_debit() -> None:
     (entry,) = read(mt940((-950, "Returned")).replace(b"DR9,50", b"RCR9,50")).entries
     assert (entry.amount_minor, entry.is_reversal, entry.booked_on) == (-950, True, date(2027, 1, 14))
