@@ -27,7 +27,10 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -198,7 +201,7 @@ def check_out(
     for draft in drafts:
         counts[draft.seller] += 1
         require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
-        request_fields = {**destination, **_build_request_fields(draft)}
+        request_fields = {**destination, **_build_request_fields(tx, draft)}
         if is_guest and draft.seller != context.member_id:
             request_fields["emails_buyer"] = is_emailed
             request_fields["email_by_seller"] = not context.config.smtp_server
@@ -227,15 +230,21 @@ def check_out(
     return True
 
 
-def _build_request_fields(draft: SellerOrderDraft) -> dict[str, object]:
+def _build_request_fields(tx: Transaction, draft: SellerOrderDraft) -> dict[str, object]:
     fields = {
         "stops": [list(stop) for stop in draft.stops],
         "offer": draft.offer_id,
         "delivery_date": draft.delivery_date,
         "discount_key": draft.discount_key,
-        "referrer": draft.referral and draft.referral.to_body(),
+        "referrer": draft.referral and _has_storefront(tx, draft.referral) and draft.referral.to_body(),
     }
     return {name: value for name, value in fields.items() if value}
+
+
+def _has_storefront(tx: Transaction, referral: StorefrontReferral) -> bool:
+    """Return whether the storefront is published. A buyer can name any, and its keeper would earn a commission."""
+    key = referral.storefront.encode(errors="replace")
+    return tx.catalogs.get(StreamId(referral.member_id, STREAM_PUBLIC), STOREFRONT, key) is not None
 
 
 def list_checkout_orders(

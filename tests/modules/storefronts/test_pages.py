@@ -132,6 +132,14 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     assert f"€0.{row['pending']['minor']}" in overview
 
 
+async def test_invented_storefront_earns_nothing(mill: RunningNode) -> None:
+    guest = GuestBrowser(mill)
+    member = await member_ids(mill)
+    await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", f"{member[CORNER]}:invented")])
+    assert (await guest.check_out()).status == 303
+    assert (await mill.perform(rpc(ListCommissions)))["owed"] == []
+
+
 def get_brand(html: str) -> str:
     return str(re.findall(r'<a class="brand".*?<bdi>(.*?)</bdi>', html, re.DOTALL)[0])
 
