@@ -56,6 +56,7 @@ from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.taxes.models import TaxOrigin
 
 PIECE_UNIT_CODE = "C62"
+_MAX_LINE_ERROR_MINOR = 2
 _ONE_MILLI = 1_000
 _MEANS_WITHOUT_ACCOUNT: dict[str, PaymentMeans] = {
     PaymentKind.PICKUP: PaymentMeans.CASH,
@@ -390,9 +391,14 @@ def _get_net_price(line: PricedLine, currency: str) -> int | Decimal:
 
     Price x quantity may differ from the line's amount by at most 0.02 (PEPPOL-EN16931-R120), even in yen.
     """
-    if currency_exponent(currency):
-        return line.net_price_minor
     count = Fraction(line.quantity) / line.base_quantity
+    if currency_exponent(currency):
+        # Working back from the amount would magnify its rounding for a part of a unit, such as 0.372 kg.
+        listed_minor = round_to_places(line.tax.to_net(line.unit_price_minor), 0)
+        is_weighed = line.tax_included and count.denominator > 1 and not line.discount_minor
+        if is_weighed and abs(Fraction(listed_minor) * count - line.net_minor) < _MAX_LINE_ERROR_MINOR:
+            return listed_minor
+        return line.net_price_minor
     return round_to_places((line.net_minor + line.discount_minor) / count, 2 + len(str(int(count))))
 
 
