@@ -247,6 +247,19 @@ def describe_lapsed_limit(seller_name: str) -> Message:
     )
 
 
+def find_payment_problem(order: OrderState, authorization: PriceLimitRow) -> Message | None:
+    """Return why a quote cannot be ordered with the payment method that the buyer asked for, if so."""
+    if order.quote is None or not authorization.payment_method:
+        return None
+    index = find_shipping_method(order, authorization.shipping_method, can_ship=_has_shipping_address(authorization))
+    if index is not None:
+        try:
+            _choose_payment_method(order.quote, {"shipping_method": index}, authorization)
+        except InvalidInputError as error:
+            return error.message
+    return None
+
+
 def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
     """Return the index of the shipping method to order with automatically, or None if the buyer must decide.
 

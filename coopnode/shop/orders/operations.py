@@ -31,7 +31,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import hooks as guest_hooks
-from coopnode.shop.cart.pricing_inputs import require_orderable
+from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.invoices import archive, issuing
 from coopnode.shop.invoices.bank_accounts import identify_account
 from coopnode.shop.invoices.rpc_schemas import BillingDetails
@@ -56,7 +56,7 @@ from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
-from coopnode.shop.payments.methods import is_suspect_account
+from coopnode.shop.payments.methods import is_suspect_account, require_known_method
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.views import get_payee_account
 
@@ -220,6 +220,8 @@ def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) 
     require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
     context.require_member()
     mailbox = MessageBox(tx, context)
+    if request.payment_method:
+        require_known_method(SellerTerms(tx, context, seller_id), request.payment_method)
     limit = request.price_limit
     customer = msgspec.to_builtins(request.customer) or {}
     _validate_fields(request.data, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])

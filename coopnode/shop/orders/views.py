@@ -5,12 +5,13 @@ Customer data is shown only to the order's two parties, and only until it is era
 
 from __future__ import annotations
 
+from bisect import insort
 from collections.abc import Iterator, Sequence
 
 from msgspec import convert
 from msgspec.structs import replace
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _, format_calendar_date
 from coopnode.common.money import format_minor, format_tax_rate
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
@@ -165,7 +166,7 @@ def build_order_view(
         email_status=get_email_status(mailbox.tx, mailbox.context, order, customer.email)
         if side is OrderSide.SELLER
         else None,
-        history=[build_event_view(mailbox.tx, event, order) for event in order.history],
+        history=_build_history(mailbox.tx, thread_id, order, side),
         version=get_order_version(order),
         pending_messages=[
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
@@ -184,10 +185,11 @@ def _iter_warnings(
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
-    elif order.status is transitions.QUOTED and buyer_automation.has_limit_lapsed(
-        order, mailbox.tx.table(OrderTable).get_price_limit(thread_id), mailbox.context.env.now_ms()
-    ):
-        yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
+    elif order.status is transitions.QUOTED and (limit := mailbox.tx.table(OrderTable).get_price_limit(thread_id)):
+        if buyer_automation.has_limit_lapsed(order, limit, mailbox.context.env.now_ms()):
+            yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
+        elif problem := buyer_automation.find_payment_problem(order, limit):
+            yield problem
 
 
 def _build_pickups(
@@ -268,6 +270,27 @@ def build_event_view(tx: Transaction, event: OrderEvent, order: OrderState) -> s
         rejection_detail=event.detail,
         rejection_description=descriptions.describe_rejection(event.reason),
     )
+
+
+def _build_history(
+    tx: Transaction, thread_id: bytes, order: OrderState, side: OrderSide
+) -> list[schemas.OrderEventView]:
+    """Return the signed events and, for the seller alone, a write-off."""
+    history = [build_event_view(tx, event, order) for event in order.history]
+    if side is OrderSide.SELLER and order.shipments and (write_off := write_offs.find_write_off(tx, thread_id)):
+        view = schemas.OrderEventView(
+            message_id="",
+            side="seller",
+            action="write_off",
+            sent_at_ms=write_off.recorded_ms,
+            description=_("Written off as of {day}. The buyer is not told.", day=format_calendar_date(write_off.day)),
+            text="",
+            rejection_reason=None,
+            rejection_detail="",
+            rejection_description="",
+        )
+        insort(history, view, key=lambda event: event.sent_at_ms)
+    return history
 
 
 def _load_dispute(tx: Transaction, order: OrderState) -> str:

@@ -428,6 +428,17 @@ def list_announced_methods(terms: SellerTerms) -> Sequence[PaymentMethodSettings
     return _add_door_payment(methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS, terms)
 
 
+def require_known_method(terms: SellerTerms, name: str) -> None:
+    """Raise InvalidInputError for a name that no quote of this seller can offer, such as a mistyped one."""
+    names = [method.name for method in list_announced_methods(terms)]
+    if name.casefold() not in map(str.casefold, (ON_ACCOUNT, CHECK, DOOR, *PaymentKind, *names)):
+        raise InvalidInputError(
+            "Unknown payment method '{name}'. Choose one of: {choices}.",
+            name=truncate_input(name),
+            choices=", ".join(names),
+        )
+
+
 def choose_payment_method(quote: QuoteBody, placement: EventBody, name: str) -> EventBody:
     """Return the `payment_method` field of a `place_order` event, or {} if the quote offers no methods.
 

@@ -41,6 +41,12 @@ def is_written_off(tx: Transaction, thread_id: bytes, order: OrderState) -> bool
     return is_owed and bool(tx.meta.get(_PREFIX + thread_id.hex()))
 
 
+def find_write_off(tx: Transaction, thread_id: bytes) -> WriteOff | None:
+    """Return a sale's write-off, even if it has been paid since."""
+    data = tx.meta.get(_PREFIX + thread_id.hex())
+    return json.decode(data, type=WriteOff) if data else None
+
+
 def load_write_offs(tx: Transaction) -> dict[bytes, WriteOff]:
     """Return the write-offs, by the sale's ID."""
     keys = tx.meta.list_names(_PREFIX)

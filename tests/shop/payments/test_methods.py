@@ -71,7 +71,10 @@ def test_unavailable_method_is_never_replaced_without_the_buyer(shop: OrderEnvir
     add_method(shop, "pickup")
     add_method(shop, "invoice")
     add_method(shop, "transfer", name="francs", iban=IBAN, currency="chf")
+    with pytest.raises(InvalidInputError, match="Unknown payment method 'invocie'"):
+        shop.buy(payment_method="invocie")
     order = shop.buy(payment_method=choice)
+    assert "not available for this order" in str(shop.view_order("bert", order)["warnings"])
     assert shop.view_order("bert", order)["status"] == "quoted"
     with pytest.raises(InvalidInputError, match=r"not available for this order\. Choose one of: invoice"):
         shop.send_event("bert", order, "place_order", shipping_method=0)
