@@ -26,7 +26,7 @@ from coopnode.modules.ownership.rpc_schemas import GetAnnualReport
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.p2p.messaging.delivery import run_message_maintenance
+from coopnode.node.state.hooks import node_started
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
 from coopnode.shop.treasury.reports import compute_clawbacks, compute_refunds
@@ -77,6 +77,7 @@ def test_year_end(year: TradingYear) -> None:
         year.run(COOP, CloseBooks, period="2027")
     year.run("anna", IssueMonthlyInvoice, customer="bert")
     assert year.run("anna", WriteOffOrder, order=debt, date="2027-12-31")["payment"]["status"] == "written_off"
+    assert [env.view_order(name, debt)["history"][-1]["action"] for name in MEMBERS[:2]] == ["write_off", "receive"]
     assert env.view_order("bert", debt)["balance_due"]["minor"] == 11_900
     year.run("cara", ReverseJournalEntry, entry=gift, reason="Returned")
     typo = year.record("contribution", "999", name="Bank", date="2027-12-30")
@@ -281,7 +282,7 @@ def test_year_has_the_goods_of_an_absent_seller_and_the_fee_that_accrued_unatten
     env.net.offline.clear()
     anna = env.net["anna"].context
     anna.peer_clock_base_ms = 0
-    env.net.run_operation("anna", lambda tx, _: run_message_maintenance(tx, anna, check_recovery_requests=True))
+    env.net.run_operation("anna", lambda tx, _: node_started.run(tx, anna))
     assert year.get_annual_figures("2027")["fees"] == 595
     env.send_event("anna", order, "invoice")
     names = ("Expenses", "Assets:Input tax", "Liabilities")

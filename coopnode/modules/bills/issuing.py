@@ -24,6 +24,7 @@ from coopnode.shop.invoices import issuing, models, parties, requirements, setti
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import shorten_reference
 from coopnode.shop.invoices.models import BankAccount, DocumentKind, DocumentParty, Invoice, PaymentMeans
+from coopnode.shop.ledger.taxes import split_tax
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders.numbering import allocate_number
 from coopnode.shop.treasury import billing_statements, reports
@@ -159,6 +160,7 @@ def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fi
         quoted_minor=net,
         quoted_price_minor=Decimal(net),
     )
+    parts = split_tax(f"{seller.country}-{buyer.region}", format_tax_rate(record.tax_bp), record.tax_minor)
     year, month = divmod(key.month, 100)
     gross = net + record.tax_minor
     first, last = (datetime(year, month, day, 12, tzinfo=config.zone) for day in (1, monthrange(year, month)[1]))
@@ -178,6 +180,9 @@ def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fi
             models.DocumentLine(number=1, sku="", title=get_title(key), quantity=one, ordered=one, amounts=amounts),
         ),
         taxes=(models.TaxBreakdown(tax, net, record.tax_minor, reason, exemption.code if exemption else ""),),
+        itemized_taxes=tuple(
+            models.ItemizedTax(part.place, part.name, Decimal(part.percent), net, part.tax_minor) for part in parts
+        ),
         totals=replace(totals, rounding_minor=record.amount_minor - gross, payable_minor=record.amount_minor),
         period_ms=(int(first.timestamp()) * 1_000, int(last.timestamp()) * 1_000),
         time_zone=config.time_zone,

@@ -27,7 +27,7 @@ from coopnode.shop.ledger.periods import get_month
 
 TAXED_ON_PAYMENT = frozenset({*EU_COUNTRIES, "AU", "CA", "CH", "GB", "IM", "LI", "MC", "NZ", "SG", "XI", "ZA"})
 """Where an advance is known to bear tax, as under Directive 2006/112/EC, Article 65. Not so in the US or Norway."""
-_DEFERRAL = "deferral"
+DEFERRAL = "deferral"
 _END_OF_DAY = 2**53
 """Sorts an adjustment after the entries that cause it."""
 
@@ -78,7 +78,7 @@ def iter_deferrals(
 
     *invoiced* and *delivered* are the same entries of an order, on their tax dates and on the days of delivery.
     """
-    adjusted = (entry for entry in closed if entry.type == _DEFERRAL)
+    adjusted = (entry for entry in closed if entry.type == DEFERRAL)
     by_month = defaultdict(list)
     for entry in (*delivered, *(-entry for entry in (*invoiced, *adjusted))):
         if entry.net_minor:
@@ -89,7 +89,7 @@ def iter_deferrals(
             change = replace(last - last, net_minor=net_minor, tax_category="", tax_percent="", named_taxes=())
             change = replace(change, party_account=Account.SUPPLIER_CREDIT if last.is_purchase else Account.DEFERRED)
             account = Account.PURCHASES if last.is_purchase else Account.UNDELIVERED
-            yield _build_adjustment(change, _DEFERRAL, account, max(last.day, open_day))
+            yield _build_adjustment(change, DEFERRAL, account, max(last.day, open_day))
 
 
 def iter_late_payments(

@@ -17,6 +17,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger.accounts import Account
@@ -100,6 +102,18 @@ def iter_coop_gaps(tx: Transaction, context: NodeContext, books: CoopBooks, peri
     end_ms = (period.last - date(1970, 1, 1) + ONE_DAY).days * DAY_MS
     if months.first <= months.last and (names := _join(map(get_name, list_unheard_members(tx, context, end_ms)))):
         yield Message("Members who are offline and may have more sales to report: {names}.", names=names)
+    if months.first <= months.last and (names := _join(map(get_name, _iter_syncing_members(tx, context)))):
+        yield Message("Members whose latest reports are still on their way: {names}.", names=names)
+
+
+def _iter_syncing_members(tx: Transaction, context: NodeContext) -> Iterator[bytes]:
+    """Yield those whose members-only catalog has a newer head than this node's copy. Its records come later."""
+    members = sorted(set(context.require_state().current) - {context.member_id})
+    copies = {copy.head for copy in tx.catalogs.get_streams(members, STREAM_MEMBERS).values()}
+    for member_id in members:
+        head = tx.gossip_items.get_by_slot(ItemKind.HEAD, member_id + bytes([STREAM_MEMBERS]))
+        if head is not None and head not in copies:
+            yield member_id
 
 
 def _join(names: Iterable[str]) -> str:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.gil import sharing_gil
 from coopnode.common.i18n import Message, to_date
-from coopnode.modules.books import MODULE, checks, closings, documents, reports, tax_dates
+from coopnode.modules.books import MODULE, adjustments, checks, closings, documents, reports, tax_dates
 from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.modules.books.service import ShopBooks
 from coopnode.modules.books.tables import BookTable, encode_entries
@@ -101,7 +101,12 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
     books = _load_books(tx, context, request.period, is_coop=request.coop)
     mapping = load_mapping(tx, is_coop=request.coop)
     mapping.numbers |= {code: number for code, _, number in (text.partition("=") for text in request.accounts)}
-    entries = [replace(entry, party=_get_party(tx, context, entry)) for entry in _select_entries(books, request)]
+    # An advance is a debt to someone whom no invoice names yet.
+    prepaid = {entry.order_id for entry in books.entries if entry.account is accounts.Account.ADVANCES}
+    entries = [
+        replace(entry, party=_get_party(tx, context, entry)) if entry.order_id in prepaid else entry
+        for entry in _select_entries(books, request)
+    ]
     export = exports.LedgerExport(entries, books.period, mapping, books.country)
     stem = f"{'coop_' if request.coop else ''}{books.period.first}_{books.period.last}"
     warnings = books.warnings
@@ -237,7 +242,10 @@ def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerE
         entries = books.earlier_purchases + [
             entry
             for entry in entries
-            if entry.is_purchase and not entry.is_carried_over and entry.account is not accounts.Account.TAX_OFFICE
+            if entry.is_purchase
+            and not entry.is_carried_over
+            and entry.account is not accounts.Account.TAX_OFFICE
+            and entry.type != adjustments.DEFERRAL
         ]
     elif request.format in ("sales", "zip"):
         # With the taxed advances, the list adds up to the tax return.

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from coopnode.common.i18n import Message, get_country_name
+from coopnode.common.i18n import Message
 from coopnode.modules.books.rpc_schemas import ReportRow, ReportTable
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
@@ -17,7 +17,6 @@ from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
 from coopnode.shop.ledger.postings import is_value_added, post, sum_postings
-from coopnode.shop.orders.addresses import get_address_rules
 from coopnode.shop.payments.views import get_kind_label
 
 _DEBIT = 1
@@ -127,7 +126,7 @@ def build_tables(
 
 def get_account_name(code: str) -> str:
     """Return an account's name in the current language."""
-    return accounts.get_name(code, Message.translate).replace(":", ": ")
+    return accounts.translate_name(code).replace(":", ": ")
 
 
 def _build_open_items(
@@ -193,7 +192,7 @@ def _sum_tax_due(entries: Iterable[LedgerEntry], home: str) -> ReportTable:
                 office = place[:2] if name == "HST" else place  # Canada has one return for GST and HST.
                 groups[office or home, entry.currency][posting.account] += posting.amount_minor
     rows = [
-        _build_row([place], [_get_place_name(place)], (column.sum(balances) for column in _TAX_DUE), currency)
+        _build_row([place], [accounts.get_place_name(place)], (column.sum(balances) for column in _TAX_DUE), currency)
         for (place, currency), balances in sorted(groups.items())
     ]
     return ReportTable(Message("Net tax due"), [_LABELS["place"], *(column.title for column in _TAX_DUE)], rows)
@@ -227,7 +226,7 @@ def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
     rows = [
         _build_row(
             [place, name],
-            [_get_place_name(place), name],
+            [accounts.get_place_name(place), name],
             (amounts[key] for key in titles),
             currency,
         )
@@ -241,7 +240,7 @@ def _classify_sale(sale: LedgerEntry, tax: BookedTax) -> str:
     if tax.percent != "0":
         return "taxable"
     # Only under a VAT do the two differ: a zero-rated sale keeps the right to deduct input tax.
-    return "zero_rated" if sale.tax_category in ("S", "Z", "K") and is_value_added(tax) else "exempt"
+    return "zero_rated" if sale.tax_category in ("Z", "K") and is_value_added(tax) else "exempt"
 
 
 def _sum_payments(payments: Iterable[LedgerEntry]) -> ReportTable:
@@ -278,11 +277,4 @@ def _describe(field: str, value: str) -> str:
         return accounts.TAX_CATEGORY_NAMES[value].translate()
     if field == "payment_method":
         return name.translate() if (name := accounts.METHOD_NAMES.get(value)) else get_kind_label(value)
-    return _get_place_name(value) if field in ("place", "country") else value
-
-
-def _get_place_name(place: str) -> str:
-    country, _, region = place.partition("-")
-    if not region:
-        return get_country_name(country)
-    return next((row.name for row in get_address_rules(country).regions if row.code == region), place)
+    return accounts.get_place_name(value) if field in ("place", "country") else value

@@ -65,9 +65,10 @@ from coopnode.node.runtime.registry import get_job_kind
 from coopnode.node.runtime.settings import SettingsService
 from coopnode.node.state.consensus import block_dates, catch_up
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.hooks import node_started
 from coopnode.node.state.ingest.pipeline import IngestResult
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
-from coopnode.node.state.supervision import TaskWork, cancel_tasks, idle
+from coopnode.node.state.supervision import TaskWork, cancel_tasks, contain_errors, idle
 from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.post_commit import PostCommit
@@ -188,6 +189,10 @@ class NodeRuntime:
             ("module services", wakeups.follow(NodeChange.DATA, periodic_tasks.IDLE_INTERVAL_S, self.services.update)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper, wakeups)),
         )
+        if self.context.coop is not None:
+            # Before the first heartbeat, which tells the treasurer that this member has nothing more to report.
+            with contain_errors():
+                await self.run_action(lambda tx: node_started.run(tx, self.context))
         for name, work in tasks:
             self.start_task(name, work)
         await self.start_coop_services()

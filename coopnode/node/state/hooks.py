@@ -64,4 +64,4 @@ def profile_changed(tx: Transaction, context: NodeContext) -> None:
 
 @Hook
 def node_started(tx: Transaction, context: NodeContext) -> None:
-    """Publish what an earlier version did not. Runs once, soon after each start."""
+    """Publish what an earlier version did not. Runs once at each start, before any peer is dialed."""

@@ -6,10 +6,13 @@ since users' mappings refer to them. People are shown names.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import re
+from collections.abc import Iterator
 from enum import StrEnum
+from functools import lru_cache
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import ENGLISH, Message, get_country_name, use_locale
+from coopnode.shop.orders.addresses import get_address_rules
 
 
 class Account(StrEnum):
@@ -139,18 +142,38 @@ def find_account(code: str) -> Account | None:
     return next((Account(ancestor) for ancestor in iter_ancestors(code) if ancestor in _NAMES), None)
 
 
-def get_name(code: str, translate: Callable[[Message], str] = lambda message: message.id) -> str:
-    """Return the name of a valid code, such as "Income:Sales:Taxable:DE:19", by default in English."""
+@lru_cache(maxsize=1_024)
+def get_name(code: str) -> str:
+    """Return the English name of a valid code, which exports use whatever the user's language."""
+    with use_locale(ENGLISH):
+        return translate_name(code)
+
+
+def translate_name(code: str) -> str:
+    """Return the name of a valid code in the current language, such as "Income:Sales:Taxable:Germany:19%"."""
     account = find_account(code)
     assert account is not None
     details = code.removeprefix(account).split(":")[1:]
     # Below a tax account, "AE" is a country.
     labels = {} if account in TAX_ACCOUNTS else TAX_CATEGORY_NAMES | METHOD_NAMES
+    names = [_CLASS_NAMES[code.partition(":")[0]].translate(), _NAMES[account].translate()]
     if details and details[0] in labels:
-        details[0] = translate(labels[details[0]])
+        names.append(labels[details.pop(0)].translate())
+    if details and re.fullmatch(r"[A-Z]{2}(-\w+)?", details[0]):
+        names.append(get_place_name(details.pop(0)))
+    if details and account is not Account.MONEY and re.fullmatch("[0-9.]+", details[0]):
+        names.append(f"{details.pop(0)}%")
     if details and details[-1] == DEPOSITS:
-        details[-1] = translate(Message("Deposit"))
-    return ":".join((translate(_CLASS_NAMES[code.partition(":")[0]]), translate(_NAMES[account]), *details))
+        details[-1] = Message("Deposit").translate()
+    return ":".join((*names, *details))
+
+
+def get_place_name(place: str) -> str:
+    """Return the name of a country or state, given its ISO 3166 code."""
+    country, _, region = place.partition("-")
+    if not region:
+        return get_country_name(country)
+    return next((row.name for row in get_address_rules(country).regions if row.code == region), place)
 
 
 def get_position(code: str) -> tuple[int, str]:

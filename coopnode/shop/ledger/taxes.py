@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
+from fractions import Fraction
 
 from msgspec.structs import replace
 
-from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry, add_up
 from coopnode.shop.ledger.periods import ONE_DAY, get_month
@@ -44,17 +44,19 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
         yield replace(due, type="input_tax_due", day=day if get_month(day) > get_month(entry.day) else entry.day)
 
 
+def split_tax(place: str, percent: str, tax_minor: int) -> tuple[BookedTax, ...]:
+    """Return the GST and the province's tax, which have separate returns, if a rate is their sum; else nothing."""
+    name, provincial_percent = _PROVINCIAL_TAXES.get(place, ("", 0))
+    if not name or percent != str(_GST_PERCENT + provincial_percent):
+        return ()
+    federal_minor = round(Fraction(tax_minor * _GST_PERCENT, int(percent)))
+    federal = BookedTax("CA", "GST", str(_GST_PERCENT), federal_minor)
+    return federal, BookedTax(place, name, str(provincial_percent), tax_minor - federal_minor)
+
+
 def split_combined_tax(bill: LedgerEntry, region: str) -> LedgerEntry:
-    """Split a bill's one rate if it is GST plus the tax of the buyer's province, which has a return of its own."""
-    place = f"{bill.country}-{region}"
-    name, percent = _PROVINCIAL_TAXES.get(place, ("", 0))
-    if not name or bill.tax_percent != str(_GST_PERCENT + percent):
-        return bill
-    if bill.tax_minor < 0:
-        return -split_combined_tax(-bill, region)
-    federal_minor, provincial_minor = allocate_by_weight(bill.tax_minor, (_GST_PERCENT, percent))
-    federal = BookedTax(bill.country, "GST", str(_GST_PERCENT), federal_minor)
-    return replace(bill, named_taxes=(federal, BookedTax(place, name, str(percent), provincial_minor)))
+    """Apply `split_tax` to the entry of a fee or commission, given the buyer's region."""
+    return replace(bill, named_taxes=split_tax(f"{bill.country}-{region}", bill.tax_percent, bill.tax_minor))
 
 
 def name_taxes(bills: Iterable[LedgerEntry], others: Iterable[LedgerEntry]) -> Iterator[LedgerEntry]:

@@ -85,7 +85,9 @@ def test_fee_is_invoiced_once_in_the_name_of_the_coop(env: OrderEnvironment) -> 
     assert read_totals(env, issue(env, "cara", void=True, tax="19")) == ["11.12", "0.78", "11.90"]
     assert read_totals(env, number := issue(env, "cara", tax="19")) == ["10.00", "1.90", "11.90"]
     assert all(text in download(env, "anna", number).decode() for text in ("Valley eG", "Hall 1", COOP_IBAN, reference))
-    assert "Tax payable:DE:19  -1.90 EUR" in env.post.execute("bert", rpc(ExportJournal), format="hledger")["text"]
+    assert (
+        "Tax payable:Germany:19%  -1.90 EUR" in env.post.execute("bert", rpc(ExportJournal), format="hledger")["text"]
+    )
     offices: Any = env.net["bert"].context.require_state().offices
     offices["treasurer"] += ((env.net["bert"].member_id, 2**50),)
     with pytest.raises(InvalidInputError, match="nothing to invoice"):

@@ -14,6 +14,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, MapAccount
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -23,7 +24,17 @@ from coopnode.shop.orders.operations import send_order_event
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
-from tests.modules.books.bookkeeping import BERLIN, PARIS, complete, export, open_shop, report, sell_for_cash, set_time
+from tests.modules.books.bookkeeping import (
+    BERLIN,
+    LISTINGS,
+    PARIS,
+    complete,
+    export,
+    open_shop,
+    report,
+    sell_for_cash,
+    set_time,
+)
 from tests.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
 from tests.shop.invoices.en16931_rules import find_violations
 from tests.support.message_recovery import back_up, restore
@@ -80,7 +91,9 @@ def test_voided_monthly_invoice_is_billed_again_by_hand(env: OrderEnvironment) -
 
 def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
     sell_for_cash(env, items=[{"sku": "PAN", "quantity": 1}])
-    with pytest.raises(InvalidInputError, match="Cash and bank:Cash, Liabilities:Tax payable:DE:19, Income:Sales"):
+    with pytest.raises(
+        InvalidInputError, match="Cash and bank:Cash, Liabilities:Tax payable:Germany:19%, Income:Sales"
+    ):
         export(env, "xero")
     for account, name in (("sales", "Sales"), ("revenue", "=1+1")):
         with pytest.raises(InvalidInputError, match=r"no (valid )?account"):
@@ -100,8 +113,8 @@ def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
     assert export(env, "quickbooks").decode().splitlines() == [
         "Journal No.,Journal Date,Account Name,Description,Debits,Credits",
         "CN-20270331-EUR,31/03/2027,Till,Assets:Cash and bank:Cash,11.90,",
-        "CN-20270331-EUR,31/03/2027,VAT,Liabilities:Tax payable:DE:19,,1.90",
-        "CN-20270331-EUR,31/03/2027,Goods,Income:Sales:Taxable:DE:19,,10.00",
+        "CN-20270331-EUR,31/03/2027,VAT,Liabilities:Tax payable:Germany:19%,,1.90",
+        "CN-20270331-EUR,31/03/2027,Goods,Income:Sales:Taxable:Germany:19%,,10.00",
     ]
     assert b"Goods  -10.00 EUR" in export(env, "hledger")
     assert b"-10.00,EUR,Goods,200" in export(env, "journal")
@@ -271,3 +284,17 @@ def test_late_payment_of_a_debt_that_release_0_3_closed_is_recovered(env: OrderE
     assert (view["payment"]["status"], view["balance_due"]["minor"], report(env, "advances")) == ("paid", 0, [])
     assert (report(env, "result")[0][1], report(env, "tax_due")[0][-1]) == (1_500, 285)
     assert env.send_event("anna", order, "confirm_payment", amount_minor=5)["balance_due"]["minor"] == -5
+
+
+def test_weighed_goods_keep_their_net_price_on_the_invoice(env: OrderEnvironment) -> None:
+    listing = {"title": "Crate", "currency": "EUR", "price_minor": 1_000, "tax_bp": 700, "tax_included": False}
+    run(env, AddListing, sku="CRATE", listing=listing, quantity_milli=10**6)
+    run(
+        env,
+        AddListing,
+        sku="BRIE",
+        listing=LISTINGS["CHEESE"] | {"title": "Brie", "currency": "EUR", "quantity_step": "0.001"},
+        quantity_milli=10**6,
+    )
+    env.send_event("anna", order := env.buy(("BRIE", "0.372"), ("CRATE", 1)), "invoice")
+    assert b">23.27</cbc:PriceAmount>" in load_invoice_file(env, "anna", order)

@@ -124,3 +124,10 @@ def test_early_invoice_is_taxed_at_once_but_is_revenue_on_delivery(columbia: Ord
     assert [[row[-1] for row in report(columbia, "tax_due", month)] for month in months] == [[550, 770], []]
     assert [report(columbia, "result", month)[0][-1] for month in months] == [0, 11_000]
     assert report(columbia, "balance", months[0])[0][-1] == 12_320
+
+
+def test_zero_rated_sales_are_not_exempt(env: OrderEnvironment) -> None:
+    move_shop(env, "GB", "BA1 1AA")
+    run(env, AddListing, sku="loaf", listing={"title": "Loaf", "price_minor": 300, "currency": "USD", "tax_bp": 0})
+    run(env, CreateOrder, items=[{"sku": "loaf", "quantity": 1}], is_paid=True, is_handed_over=True)
+    assert [row[2:] for row in report(env, "jurisdictions", get_day(env, 0)[:4])] == [(0, 300, 0, 0)]

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.p2p.messaging.delivery import run_message_maintenance
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.node.state.hooks import node_started
 from coopnode.node.state.shop_country import INVOICE_SETTINGS_KEY
 from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out, list_checkout_orders
@@ -265,7 +265,7 @@ def test_old_tax_number_is_checked_only_when_it_changes(env: OrderEnvironment) -
 def test_other_sites_learn_the_shops_place_before_its_next_quote(texas: OrderEnvironment) -> None:
     store_old_settings(texas, country="US", postcode="99201")
     context = texas.net["anna"].context
-    context.write(run_message_maintenance, context, check_recovery_requests=True)
+    context.write(node_started.run, context)
     run(texas, AddListing, sku="nail", listing={"title": "Nail"})  # also syncs the catalog
     assert estimate(texas, "repair", {}) == 10_910
     store_old_settings(texas)

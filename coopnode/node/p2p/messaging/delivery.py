@@ -24,7 +24,6 @@ from coopnode.node.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.node.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.hooks import node_started
 from coopnode.node.state.isolation import set_aside
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import cancel_tasks, contain_errors, idle, waiting
@@ -335,7 +334,6 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
     mailbox = send_receive.MessageBox(tx, context)
     if check_recovery_requests:
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
-        node_started.run(tx, context)
     if not peer_clocks.can_run_timers(tx, context):
         return  # everything would expire, and that cannot be undone
     for kind in get_index("messages"):
