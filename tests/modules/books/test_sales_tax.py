@@ -127,7 +127,8 @@ def test_early_invoice_is_taxed_at_once_but_is_revenue_on_delivery(columbia: Ord
 
 
 def test_zero_rated_sales_are_not_exempt(env: OrderEnvironment) -> None:
-    move_shop(env, "GB", "BA1 1AA")
+    move_shop(env, "GB", "BA1 1AA", vat_id="GB980780684")
     run(env, AddListing, sku="loaf", listing={"title": "Loaf", "price_minor": 300, "currency": "USD", "tax_bp": 0})
-    run(env, CreateOrder, items=[{"sku": "loaf", "quantity": 1}], is_paid=True, is_handed_over=True)
-    assert [row[2:] for row in report(env, "jurisdictions", get_day(env, 0)[:4])] == [(0, 300, 0, 0)]
+    env.send_event("anna", buy(env, "loaf", "GB BA11AA")["id"], "invoice")
+    ((*_, taxable, zero_rated, exempt, tax),) = report(env, "jurisdictions", get_day(env, 0)[:4])
+    assert (taxable, zero_rated, exempt, tax) == (0, 1_300, 0, 0)
