@@ -119,9 +119,7 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
         "member": OPTIONAL_FIELDS["member"],
         "month": validation.integer(0, MAX_MONTH),
         "currency": FIELDS["currency"],
-        **dict.fromkeys(
-            ("fee_minor", "sales_minor", "clawback_minor", "trade_minor"), validation.integer(-(2**62), 2**62)
-        ),
+        **dict.fromkeys(("fee_minor", "sales_minor"), validation.integer(-(2**62), 2**62)),
     },
     CLOSING: {
         "month": OPTIONAL_FIELDS["month"],
@@ -130,6 +128,9 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
         ),
     },
     BANK_ACCOUNT: {"name": validation.text(1, 280), "iban": validation.text(15, 34), "bic": validation.text(0, 11)},
+}
+_OTHER_OPTIONAL_FIELDS = {
+    ACCRUAL: dict.fromkeys(("clawback_minor", "trade_minor"), _OTHER_FIELDS[ACCRUAL]["fee_minor"])
 }
 
 
@@ -290,7 +291,10 @@ def build_journal(
         try:
             value = records.decode_record(JOURNAL_COLLECTION, key, data)
             fields = _OTHER_FIELDS.get(str(value.get("kind")))
-            validation.check_fields(dict(value), {"at_ms": FIELDS["at_ms"], **(fields or {})}, allow_extra=True)
+            optional = _OTHER_OPTIONAL_FIELDS.get(str(value.get("kind")), {})
+            validation.check_fields(
+                dict(value), {"at_ms": FIELDS["at_ms"], **(fields or {})}, optional, allow_extra=True
+            )
             entry = None if fields else parse_journal_entry(value)
         except ProtocolError:
             continue

@@ -182,7 +182,7 @@ def op_closings(inputs: VectorInput) -> VectorOutput:
     accrued = []
     for author, key, value in rows:
         if value["kind"] == "accrual":
-            amounts = value["fee_minor"], value["clawback_minor"], value["trade_minor"]
+            amounts = value["fee_minor"], value.get("clawback_minor", 0), value.get("trade_minor", 0)
             accrued.append([value["member"].hex(), value["month"], value["currency"], *amounts])
         this_month = int(time.strftime("%Y%m", time.gmtime(value["at_ms"] // 1_000)))
         if (
