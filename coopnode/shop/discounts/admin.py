@@ -35,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_codes(request: web.Request, form: Form) -> PageValues:
         """List the discount codes, with a form to add one or to edit the one given as `code`."""
         codes = (await admin.execute(request, rpc_schemas.ListDiscountCodes())).codes
-        selected = (_to_code_form(view) for view in codes if view.code == request.query.get("code"))
+        selected = (to_code_form(view) for view in codes if view.code == request.query.get("code"))
         return {"codes": codes, "form": form or next(selected, {})}
 
     code_page = AdminPage(
@@ -76,11 +76,13 @@ def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) ->
     }
 
 
-def _to_code_form(view: rpc_schemas.DiscountCodeView) -> Form:
+def to_code_form(view: rpc_schemas.DiscountCodeView) -> Form:
+    """Return the form values for editing a discount code."""
     prices = {"amount": view.amount, "minimum": view.minimum}
     return {
         **{name: str(getattr(view, name) or "") for name in ("code", "first_day", "last_day", "max_uses")},
         **{name: format_amount(price.minor, price.currency) for name, price in prices.items() if price},
         "percent": f"{view.discount_bp / 100:g}" if view.discount_bp else "",
+        "skus": "\n".join(view.skus),
         "replace": "1",
     }

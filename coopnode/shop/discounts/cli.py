@@ -105,11 +105,12 @@ def _print_codes(result: rpc_schemas.DiscountCodeList) -> None:
             view.last_day,
             view.use_count,
             view.max_uses or "",
+            ", ".join(view.skus) or "everything",
         )
         for view in result.codes
     )
     output.print_table(
-        ("code", ">off", ">minimum", "from", "until", ">used", ">limit"), rows, empty="No discount codes yet."
+        ("code", ">off", ">minimum", "from", "until", ">used", ">limit", "on"), rows, empty="No discount codes yet."
     )
 
 

@@ -39,6 +39,7 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
 CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
+MAX_CODE_SKUS = 100
 UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
 _META_PREFIX = "discount_code/"
 _Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
@@ -52,10 +53,20 @@ class CodeTerms(Struct, frozen=True):
     discount_bp: Annotated[int, Meta(ge=0, le=10_000)]
     amount_minor: _Amount
     minimum_minor: _Amount
-    currency: str
+    currency: Annotated[str, Meta(pattern=r"\A[A-Z]{3}\Z")]
     from_ms: _Time
     until_ms: _Time
     is_used_up: bool = False
+    skus: Annotated[tuple[str, ...], Meta(max_length=MAX_CODE_SKUS)] = ()
+    """The only products that it applies to; empty for all."""
+
+    def covers(self, sku: str) -> bool:
+        """Return whether the code applies to one of its seller's products."""
+        return not self.skus or sku in self.skus
+
+    def get_base_minor(self, line: PricedLine, *, is_before_tax: bool) -> int:
+        """Return the amount of a line that the code applies to."""
+        return _get_discountable_minor(line, is_before_tax=is_before_tax) if self.covers(line.quoted["sku"]) else 0
 
     def compute_discount(self, goods_minor: int) -> int:
         """Return what the code takes off goods of that price."""
@@ -73,7 +84,8 @@ class OwnCode(Struct, frozen=True):
 def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
     """Decrypt the terms of a seller's code, or return None if they have no such code."""
     try:
-        data = (seller.read_record(DISCOUNT_CODE, _get_record_key(key)) or {})["encrypted"]
+        record = seller.read_record(DISCOUNT_CODE, _get_record_key(key)) or {}
+        data = record.get("limited") or record["encrypted"]
         return msgspec.msgpack.decode(decrypt_terms(key, data), type=CodeTerms)
     except (KeyError, TypeError, ValueError, RecursionError, msgspec.DecodeError):
         return None
@@ -88,8 +100,10 @@ def apply_code(
         raise InvalidInputError(UNKNOWN_CODE)
     priced = compute_total(list_quoted_lines(lines)).lines
     _check_terms(terms, sum_toward_minimum(seller, list_quoted_lines(lines)), currency, seller.now_ms)
+    if terms.skus and not any(terms.covers(line["sku"]) for line in lines):
+        raise InvalidInputError("The code {name} is for other products of this shop.", name=terms.code)
     is_before_tax = has_net_amounts(seller) if terms.amount_minor else can_mark_down
-    weights = [get_discountable_minor(line, is_before_tax=is_before_tax) for line in priced]
+    weights = [terms.get_base_minor(line, is_before_tax=is_before_tax) for line in priced]
     goods_minor = sum(weights)
     if not goods_minor and any("discounts" in line for line in lines):
         raise InvalidInputError("The code {name} cannot be combined with your own prices.", name=terms.code)
@@ -114,11 +128,10 @@ def has_net_amounts(seller: SellerTerms) -> bool:
 def sum_toward_minimum(seller: SellerTerms, items: Iterable[PricedItem]) -> int:
     """Return the price, before any discount, that is compared with a code's minimum."""
     total = compute_total((omit_fields(line, "markdown_minor"), quantity) for line, quantity in items)
-    return sum(get_discountable_minor(line, is_before_tax=has_net_amounts(seller)) for line in total.lines)
+    return sum(_get_discountable_minor(line, is_before_tax=has_net_amounts(seller)) for line in total.lines)
 
 
-def get_discountable_minor(line: PricedLine, *, is_before_tax: bool) -> int:
-    """Return the amount of a line that a code applies to."""
+def _get_discountable_minor(line: PricedLine, *, is_before_tax: bool) -> int:
     if line.is_deposit or "discounts" in line.quoted:
         return 0
     return line.amount_minor if is_before_tax else line.gross_minor
@@ -184,7 +197,9 @@ def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     if own != load_code(tx, code):
         tx.meta.set(_META_PREFIX + code, msgspec.json.encode(own))
         encrypted = encrypt_terms(own.key, msgspec.msgpack.encode(own.terms), context.env.random_bytes(NONCE_BYTES))
-        own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), {"encrypted": encrypted})])
+        # Release 0.3 would ignore `skus` and discount everything, so it must not find such terms.
+        field = "limited" if own.terms.skus else "encrypted"
+        own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), {field: encrypted})])
 
 
 def delete_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:

@@ -189,10 +189,30 @@ def set_discount_code(
         raise InvalidInputError("Enter a number from 1 to {maximum}.", maximum=10**9).for_field("max_uses")
     period_ms = parse_period_ms(request.first_day, request.last_day, context.config.zone, context.env.now_ms())
     minimum_minor = parse_price_input(request.minimum or "0", currency, "minimum")
-    terms = codes.CodeTerms(code, discount_bp, amount_minor, minimum_minor, currency, *period_ms)
+    terms = codes.CodeTerms(
+        code,
+        discount_bp,
+        amount_minor,
+        minimum_minor,
+        currency,
+        *period_ms,
+        skus=_parse_skus(tx, context, request.skus),
+    )
     own = codes.OwnCode(derive_code_key(code, context.member_id), terms, request.max_uses)
     codes.save_code(tx, context, own)
-    return _build_code_view(tx, context, own)
+    return build_code_view(tx, context, own)
+
+
+def _parse_skus(tx: Transaction, context: NodeContext, skus: tuple[str, ...]) -> tuple[str, ...]:
+    if len(skus) > codes.MAX_CODE_SKUS:
+        raise InvalidInputError("Choose at most {limit} products.", limit=codes.MAX_CODE_SKUS).for_field("skus")
+    seller = SellerTerms(tx, context, context.member_id)
+    for sku in skus:
+        if seller.get_listing(sku) is None:
+            raise InvalidInputError(
+                "'{sku}' is not in your shop. Enter the SKUs of your own published products.", sku=truncate_input(sku)
+            ).for_field("skus")
+    return tuple(dict.fromkeys(skus))
 
 
 def remove_discount_code(
@@ -202,17 +222,18 @@ def remove_discount_code(
     if (own := codes.load_code(tx, normalize_code(request.code))) is None:
         raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.code))
     codes.delete_code(tx, context, own)
-    return _build_code_view(tx, context, own)
+    return build_code_view(tx, context, own)
 
 
 def list_discount_codes(
     tx: Transaction, context: NodeContext, _: schemas.ListDiscountCodes
 ) -> schemas.DiscountCodeList:
     """Return this member's discount codes."""
-    return schemas.DiscountCodeList([_build_code_view(tx, context, own) for own in codes.list_codes(tx)])
+    return schemas.DiscountCodeList([build_code_view(tx, context, own) for own in codes.list_codes(tx)])
 
 
-def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> schemas.DiscountCodeView:
+def build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> schemas.DiscountCodeView:
+    """Return one of this member's codes with the number of its uses."""
     terms = own.terms
     amount, minimum = (
         PriceSchema.from_minor(minor, terms.currency) if minor else None
@@ -220,7 +241,9 @@ def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) 
     )
     days = format_period(terms.from_ms, terms.until_ms, context.config.zone)
     use_count = tx.table(OrderTable).count_discount_uses(terms.code)
-    return schemas.DiscountCodeView(terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count)
+    return schemas.DiscountCodeView(
+        terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count, terms.skus
+    )
 
 
 OPERATIONS = (

@@ -91,6 +91,8 @@ class DiscountCodeView(Struct):
     last_day: str
     max_uses: int | None
     use_count: int
+    skus: tuple[str, ...]
+    """The only products that it applies to; empty for all."""
 
 
 class DiscountCodeList(Struct):
@@ -126,6 +128,7 @@ class SetDiscountCode(RpcRequest[DiscountCodeView], tag="discount_code.set"):
         None
     )
     replace: Annotated[bool, Option("Replace all terms of an existing code. Its uses still count.")] = False
+    skus: Annotated[tuple[str, ...], Option("Limit to this product. Repeatable.", "--sku")] = ()
 
 
 class RemoveDiscountCode(RpcRequest[DiscountCodeView], tag="discount_code.remove"):

@@ -83,12 +83,12 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
 
 
 def discount_goods(
-    order: OrderState, amount_minor: int, reason: str, sku: str = "", *, is_before_tax: bool = False
+    order: OrderState, amount_minor: int, reason: str, *skus: str, is_before_tax: bool = False
 ) -> OrderState:
-    """Return the order with an amount of up to `get_goods_minor` taken off its goods."""
+    """Return the order with an amount of up to `get_goods_minor` taken off its goods, or only off *skus*."""
     if not amount_minor:
         return order
-    goods = _get_goods(order, sku)
+    goods = _get_goods(order, *skus)
     weights = [_get_rest_minor(line, is_before_tax=is_before_tax) for line in goods.values()]
     parts = allocate_by_weight(amount_minor, weights)
     label: LinePrice = {"allowance_reason": reason} if reason else {}
@@ -138,9 +138,12 @@ def build_refund_discount(order: OrderState, refund: Mapping[str, object]) -> Ev
     return build_event(order, replace(draft, lines=lines))
 
 
-def _get_goods(order: OrderState, sku: str) -> dict[int, PricedLine]:
-    lines = enumerate(order.total.lines)
-    return {n: line for n, line in lines if line.quantity and not line.is_deposit and sku in ("", line.quoted["sku"])}
+def _get_goods(order: OrderState, *skus: str) -> dict[int, PricedLine]:
+    return {
+        number: line
+        for number, line in enumerate(order.total.lines)
+        if line.quantity and not line.is_deposit and (not any(skus) or line.quoted["sku"] in skus)
+    }
 
 
 def _get_rest_minor(line: PricedLine, *, is_before_tax: bool) -> int:

@@ -184,7 +184,7 @@ def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: 
         return draft
     is_before_tax = drafts.can_mark_down(order)
     old, new = (
-        [codes.get_discountable_minor(line, is_before_tax=is_before_tax) for line in state.total.lines]
+        [terms.get_base_minor(line, is_before_tax=is_before_tax) for line in state.total.lines]
         for state in (order, draft)
     )
     added = [max(0, after - before) for before, after in zip_longest(old, new, fillvalue=0)]
@@ -208,7 +208,7 @@ def _keep_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: Or
         if before.amount_minor != after.amount_minor and after.quoted.get("allowance_reason") == terms.code:
             is_before_tax = "markdown_minor" in after.quoted
             old_minor, new_minor = (
-                terms.compute_discount(codes.get_discountable_minor(line, is_before_tax=is_before_tax))
+                terms.compute_discount(terms.get_base_minor(line, is_before_tax=is_before_tax))
                 for line in (before, after)
             )
             name = "markdown_minor" if is_before_tax else "allowance_minor"
@@ -224,14 +224,16 @@ def _restore_amount(terms: codes.CodeTerms, draft: OrderState) -> OrderState:
     quoted = compute_total(list_quoted_lines((draft.quote or {})["lines"]))
     is_before_tax = any(line.markdown_minor for line in quoted.lines)
     quoted_minor, current_minor = (
-        sum(codes.get_discountable_minor(line, is_before_tax=is_before_tax) for line in total.lines)
+        sum(terms.get_base_minor(line, is_before_tax=is_before_tax) for line in total.lines)
         for total in (quoted, draft.total)
     )
     granted_minor, kept_minor = (
         sum(share.amount_minor for share in total.allowances) for total in (quoted, draft.total)
     )
     due_minor = granted_minor * min(current_minor, quoted_minor) // max(quoted_minor, 1)
-    return drafts.discount_goods(draft, max(0, due_minor - kept_minor), terms.code, is_before_tax=is_before_tax)
+    return drafts.discount_goods(
+        draft, max(0, due_minor - kept_minor), terms.code, *terms.skus, is_before_tax=is_before_tax
+    )
 
 
 def _has_new_cancellation(order: OrderState) -> bool:

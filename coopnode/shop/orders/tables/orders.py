@@ -347,6 +347,10 @@ class OrderTable(FeatureTable):
         """Return how many sales hold a use of a discount code."""
         return self._get_int("SELECT count(*) FROM discount_uses WHERE code = ?", (code,))
 
+    def list_discount_uses(self, code: str) -> list[bytes]:
+        """Return the IDs of the sales that hold a use of a discount code."""
+        return self._list(bytes, "SELECT thread FROM discount_uses WHERE code = ?", (code,))
+
     def count_other_discount_uses(self, code: str, thread_id: bytes) -> tuple[int, int]:
         """Return how many sales besides this one hold a use of a code, and how many of those are unsecured."""
         total, unsecured = self._execute(
