@@ -7,6 +7,7 @@ cannot check out, which would let them place orders for unsuspecting visitors.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 import msgspec
 from aiohttp import web
@@ -68,9 +69,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         location = await locate_delivery(node, sellers, body.near, body.shipping_address, get_client_key(request))
         destination = build_destination(body.country, location)
         destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
-        await checkout.place_orders(
-            request, access_token, [to_seller_order(order) for order in body.orders], customer, destination
-        )
+        orders = [to_seller_order(order) for order in body.orders]
+        # A repeated request must succeed even if the code has been withdrawn since.
+        if body.discount_code and not await checkout.is_placed(access_token):
+            keys = await checkout.find_discount_keys(request, (order.seller for order in orders), body.discount_code)
+            orders = [
+                replace(order, discount_key=order.discount_key or keys.get(order.seller, b"")) for order in orders
+            ]
+        await checkout.place_orders(request, access_token, orders, customer, destination)
         return await respond_with_orders(access_token)
 
     async def get_orders(request: web.Request) -> web.Response:

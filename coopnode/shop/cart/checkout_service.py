@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import replace
 from typing import Any
@@ -93,12 +93,17 @@ class CheckoutService:
 
     async def add_discount_code(self, request: web.Request, cart: ShoppingCart, code: str) -> ShoppingCart:
         """Return the cart with a code for each seller that has it. Raises NodeError for the field `discount_code`."""
+        keys = await self.find_discount_keys(request, (item.seller for item in cart.items), code)
+        return replace(cart, discount_keys={**cart.discount_keys, **keys})
+
+    async def find_discount_keys(self, request: web.Request, sellers: Iterable[bytes], code: str) -> dict[bytes, bytes]:
+        """Return a code's key for each of the sellers who has it. Raises NodeError as `add_discount_code` does."""
         node = self._node
         client = get_client_key(request)
         if client and self._code_limiter.acquire(client, node.context.env.monotonic_ms()).wait_ms:
             error = NodeError("Too many requests. Wait a moment and try again.", status=429, code="too_many_requests")
             raise error.for_field("discount_code")
-        sellers = list(dict.fromkeys(item.seller for item in cart.items))[: checkout.MAX_SELLERS_PER_CHECKOUT]
+        sellers = list(dict.fromkeys(sellers))[: checkout.MAX_SELLERS_PER_CHECKOUT]
         keys = {}
 
         def has_code(tx: Transaction, seller: bytes, key: bytes | None) -> bool:
@@ -113,7 +118,12 @@ class CheckoutService:
                     keys[seller] = key
         if not keys:
             raise InvalidInputError(codes.UNKNOWN_CODE).for_field("discount_code")
-        return replace(cart, discount_keys={**cart.discount_keys, **keys})
+        return keys
+
+    async def is_placed(self, access_token: str) -> bool:
+        """Return whether a checkout has orders already."""
+        cart_id = checkout.hash_access_token(access_token)
+        return bool(await self._node.read(lambda tx: tx.table(OrderTable).list_by_cart(cart_id)))
 
     async def place_orders(
         self,
@@ -144,7 +154,7 @@ class CheckoutService:
                 verified_email=verified_email,
             )
 
-        if await node.read(lambda tx: tx.table(OrderTable).list_by_cart(checkout.hash_access_token(access_token))):
+        if await self.is_placed(access_token):
             return
         if seat != buyer_automation.GUEST_SEAT:
             await self._run_checkout(access_token, place, nullcontext())

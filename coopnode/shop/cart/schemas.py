@@ -231,6 +231,9 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
     ] = None
     near: LatLonText = ""
     country: CountryCode = ""
+    discount_code: Annotated[
+        str, Meta(max_length=100, description="For each order whose seller has it, unless it has a `discount_key`.")
+    ] = ""
     access_token: Annotated[
         str,
         Meta(
