@@ -87,6 +87,7 @@ nav:
       - members/treasury.md
       - members/ownership.md
       - members/group-buys.md
+      - members/marketing.md
       - members/partners.md
   - Operators:
       - operators/installation.md

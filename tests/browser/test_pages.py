@@ -211,6 +211,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-discounts": "/admin/discounts",
         "admin-price-lists": "/admin/price-lists",
         "admin-food-hubs": "/admin/food-hubs",
+        "admin-campaigns": "/admin/campaigns",
         "admin-partners": "/admin/partners",
         "quick-order": "/quick-order",
         **{f"admin-{name}": f"/admin/ownership/{name}" for name in ("shares", "rebates", "report")},

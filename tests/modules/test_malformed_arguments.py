@@ -11,6 +11,8 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.bills import operations as bill_operations
 from coopnode.modules.books import operations as book_operations
 from coopnode.modules.group_buys import operations as group_buy_operations
+from coopnode.modules.marketing import promotions
+from coopnode.modules.marketing.campaigns.rpc_schemas import AddCampaign
 from coopnode.modules.partners import operations as partner_operations
 from coopnode.modules.pickup_routes import operations as pickup_route_operations
 from coopnode.modules.trade_accounts import operations as customer_operations
@@ -43,6 +45,7 @@ PACKAGES = tuple(
     for module in (
         exports,
         partner_operations,
+        promotions,
         bill_operations,
         book_operations,
         shipping_operations,
@@ -81,6 +84,17 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "campaign.add": {"title": "a", "last_day": "2099-01-01"}
+    | dict.fromkeys(("first_day", "text", "image", "code_prefix"), ""),
+    "campaign.join": {"campaign": "Harvest", "skus": ["none"], "percent": "5"},
+    "campaign.leave": {"campaign": "Harvest"},
+    "campaign.list": {},
+    "campaign.propose": {"campaign": "Harvest", "budget": "5", "to": "a"},
+    "campaign.show": {"campaign": "Harvest"},
+    "advertisement.add": {"contribution": "a", "title": "a", "url": "https://a", "image": "", "last_day": "2099-01-01"},
+    "advertisement.list": {},
+    "advertisement.remove": {"advertisement": "a"},
+    "advertisement.stop": {"advertisement": "a"},
     "partner.list": {},
     "partner.add": {"coop": "ab" * 32, "urls": ["https://south.example"], "closes": "14d"},
     "partner.remove": {"partner": "abab", "closes": "14d"},
@@ -235,6 +249,7 @@ def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnviron
             name, rpc(SetProfile), profile={"name": name, "address": "Quay 1", "place": LOCATION_FIELDS["place"]}
         )
     set_terms(environment)
+    environment.net.run_operation("anna", rpc(AddCampaign), title="Harvest", last_day="2099-01-01")
     yield environment
     environment.net.close()
 

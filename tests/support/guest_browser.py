@@ -40,13 +40,16 @@ class GuestBrowser:
         return cart_models.decode_cart(self.cart_cookie)
 
     async def get(self, path: str) -> HttpResponse:
-        return await self.shop.get(path, headers=self._headers())
+        response = await self.shop.get(path, headers=self._headers())
+        self._save_campaign(response)
+        return response
 
     async def page(self, path: str) -> HtmlPage:
         return parse_page(await self.get(path))
 
     async def post(self, path: str, fields: Any, **headers: str) -> HttpResponse:
         response = await self.shop.request("POST", path, data=fields, headers={**self._headers(), **headers})
+        self._save_campaign(response)
         cookies = "\n".join(response.headers.getall("Set-Cookie", ()))
         if match := re.search(rf"{self._cookie_name}=([^;]*); (.*)", cookies):
             self.cart_cookie = match[1].strip('"')
@@ -67,6 +70,11 @@ class GuestBrowser:
         response = await self.check_out()
         assert response.status == 303, response.text
         return str(response.headers["Location"]).partition("?")[0]
+
+    def _save_campaign(self, response: HttpResponse) -> None:
+        for cookie in response.headers.getall("Set-Cookie", ()):
+            if match := re.match(rf"({self._cookie_name}_campaign)=(\w*)", cookie):
+                self.cookies[match[1]] = match[2]
 
     def _headers(self) -> Mapping[str, str]:
         cookies = {**({self._cookie_name: self.cart_cookie} if self.cart_cookie else {}), **self.cookies}

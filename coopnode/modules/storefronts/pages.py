@@ -22,7 +22,7 @@ from coopnode.modules.storefronts.schemas import StorefrontSchema
 from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.categories.tree import parse_category_id
 from coopnode.node.catalog.listing_views import ListingView, ProductCard, require_price
-from coopnode.node.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery
+from coopnode.node.catalog.models import ProductGrouping, SearchQuery
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.runtime.https import addresses
@@ -35,7 +35,7 @@ from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.products.pages.catalog import format_card, format_products
+from coopnode.shop.products.pages.catalog import format_listing_card, format_products
 from coopnode.shop.products.search_urls import list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor
 from coopnode.shop.site.identity import get_identity
@@ -114,9 +114,8 @@ async def _render_refusal(node: NodeRuntime, request: web.Request, problem: Mess
 
 
 def _to_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
-    member_id = bytes.fromhex(listing["member"])
     listing = listing | {"member_name": _("Sold by {name}", name=listing["member_name"])}  # not by the storefront
-    return format_card(catalog, listing, ProductHit(OfferHit(member_id, listing["sku"], 0, None), 0, None, 1, None))
+    return format_listing_card(catalog, listing)
 
 
 def build_section_values(

@@ -366,6 +366,13 @@ def _is_unknown(catalog: CatalogReader, seller: bytes, sku: str) -> bool:
 
 
 @Hook
+def find_campaign_keys(
+    tx: Transaction, context: NodeContext, campaign_id: str, cart: ShoppingCart
+) -> dict[bytes, bytes] | None:
+    """Return the keys of a campaign's discount code for a cart, by seller. *campaign_id* comes from a cookie."""
+
+
+@Hook
 def consolidate_cart(
     tx: Transaction,
     context: NodeContext,

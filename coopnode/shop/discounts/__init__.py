@@ -10,7 +10,10 @@ MANIFEST = Manifest(
     admin_routes={"admin": ["/admin/discounts"]},
     admin_api=["rpc_schemas"],
     hooks={"destinations": ["list_destinations"]},
-    slots={"discount_links": "The member discounts, for staff with `marketing:read`."},
+    slots={
+        "discount_code_links": "The discount codes, for staff with `customer_prices:read`.",
+        "discount_links": "The member discounts, for staff with `marketing:read`.",
+    },
     menu=[
         MenuEntry("products", Message("Discount codes"), "/admin/discounts/codes", "customer_prices:read", position=40),
         MenuEntry("products", Message("Member discounts"), "/admin/discounts", "marketing:read", position=50),

@@ -21,6 +21,8 @@ MANIFEST = Manifest(
     priority=-1,
     slots={
         "product_form_links": "The product editor, for staff with `products:read`.",
+        "home_page": "A site's home page and the co-op's market page, for everyone.",
+        "coop_page_end": "The end of the co-op's market, sellers and about pages, for everyone.",
         "member_sections": "A seller's page above their products, for everyone.",
         "member_details": "A seller's page, for everyone.",
         "offer_badges": "An offer on a product page, for everyone.",

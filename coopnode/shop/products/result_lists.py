@@ -42,6 +42,8 @@ def render_product_grid(
     single_seller: bool = False,
     eager_count: int = 0,
     return_path: str = "",
+    cart_path: str = "/cart",
+    id_prefix: str = "add",
 ) -> Markup:
     """Render product cards.
 
@@ -52,16 +54,20 @@ def render_product_grid(
         single_seller: Whether to leave out the seller's name.
         eager_count: How many images are visible without scrolling, and are therefore loaded at once.
         return_path: The page's own path and query, percent-encoded. With it, cards get a button for the cart.
+        cart_path: Where those buttons post to.
+        id_prefix: How the IDs of those buttons begin. Each grid on a page needs its own.
     """
     label = _escape(_("Add to cart"))
+    action = _escape(cart_path)
     cards = []
     for index, item in enumerate(items):
         card = _render_card(item, _render_image(item, images, "medium", index >= eager_count), rank, single_seller)
-        cards.append(f"<li>{card}{_render_add_button(item, index, label) if return_path else ''}</li>\n")
+        button = _render_add_button(item, f"{id_prefix}{index}", label, action) if return_path else ""
+        cards.append(f"<li>{card}{button}</li>\n")
     html = f'<ul class="product-grid">{"".join(cards)}</ul>'
     if return_path:
         html = (
-            f'<form method="post" action="/cart" data-added="{_escape(_("Added to your cart."))}">'
+            f'<form method="post" action="{action}" data-added="{_escape(_("Added to your cart."))}">'
             f'<input type="hidden" name="return_path" value="{_escape(return_path)}">{html}</form>'
         )
     return Markup(html)  # noqa: S704
@@ -125,7 +131,7 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
     return "\n".join(parts)
 
 
-def _render_add_button(item: ProductCard, index: int, label: str) -> str:
+def _render_add_button(item: ProductCard, button_id: str, label: str, action: str) -> str:
     """Render the button, unless the buyer has to choose a variant or the card shows another offer's price."""
     price = item["price"]
     lowest_minor = item["lowest_price_minor"]
@@ -136,7 +142,7 @@ def _render_add_button(item: ProductCard, index: int, label: str) -> str:
     value = escape(f"{item['member']}:{item.get('min_quantity', item.get('quantity_step', 1))}:{item['sku']}")
     # Browsers keep the fragment across the redirect, so the page comes back at this card.
     return (
-        f'\n<button class="secondary" id="add{index}" formaction="/cart#add{index}" name="add" value="{value}" '
+        f'\n<button class="secondary" id="{button_id}" formaction="{action}#{button_id}" name="add" value="{value}" '
         f'aria-label="{label}: {_escape(item["title"])}">{label}</button>'
     )
 

@@ -32,6 +32,7 @@ STATIC_FILES = {
     "embed.js": "text/javascript",
     "list.css": "text/css",
     "list.js": "text/javascript",
+    "marketing.css": "text/css",
     "passkeys.js": "text/javascript",
 }
 _THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")

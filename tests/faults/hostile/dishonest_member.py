@@ -51,7 +51,7 @@ BATCHES_PER_COOP = 4
 MAX_LOOP_CPU_MS = 50
 _RECORDS_PER_CATALOG = 400
 _CATALOG_PAGES = """/ /?q=flour /?q=flour&sort=price /?q=flour&sort=unit_price /members /members/{0} /members/{0}/terms
-/market /members/{0}/pages/s0
+/market /members/{0}/pages/s0 /brands/b0 /campaigns /admin/campaigns /admin/advertisements
 /rfqs /guides /sitemap.xml /sitemap/pages.xml /shop/{0}/s0 /api/v1/members/{0}/legal /api/v1/rfqs /api/v1/categories
 /api/v1/storefronts/{0} /api/v1/storefronts/{0}/s0 /api/v1/suggestions?q=fl /api/v1/export/listings.ndjson /admin/rfqs
 /admin/group-buys /admin/discounts /admin/storefronts /admin/moderation /admin/treasury /admin/pickup-routes"""

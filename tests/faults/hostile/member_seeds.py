@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cache
+from hashlib import sha256
 from typing import Any
 
 from coopnode.protocol.encoding import encode, unpack
@@ -21,6 +22,17 @@ Fields = dict[str, Any]
 SKU = "flour"
 """A product of both the honest and the dishonest member."""
 RFQ_TITLE = "Sacks"
+_CAMPAIGN = encode(
+    {
+        "kind": "campaign",
+        "title": "Harvest",
+        "text": "",
+        "code_prefix": "A",
+        "first_day": "0001-01-01",
+        "last_day": "9999-12-31",
+        "image": None,
+    }
+)
 _MAX_SEED_BYTES = 3_000
 
 
@@ -92,7 +104,9 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
         ("guide", f"g{{}}/{now_ms}", guide),
         ("handbook", f"g{{}}/{now_ms}", guide),
         ("brand", f"b{{}}/{now_ms}", named),
-        ("brand-license", f"b{{}}/{now_ms}", {"skus": [SKU], **until}),
+        ("brand-license", f"b{{}}/{now_ms}", {"skus": [SKU], "guide": "g0", **until}),
+        ("guide-confirmation", sha256(b"g0").hexdigest(), {"version_ms": now_ms}),
+        ("promotion", sha256(_CAMPAIGN).hexdigest()[:32], {"content": _CAMPAIGN, "discount_key": bytes(32)}),
     ]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import unquote
@@ -27,6 +28,7 @@ from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart import large_carts
 from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.checkout_service import create_checkout_service, wait_for_payment_links
+from coopnode.shop.cart.estimate import find_campaign_keys
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import SellerCartSchema
@@ -40,6 +42,7 @@ from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.redirects import get_shopping_path, see_other
 
 CHECKOUT_PATH = f"{rendering.CART_PATH}/checkout"
+_CAMPAIGN_ID = re.compile("[0-9a-f]{32}")
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -120,6 +123,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             cart = replace(cart, near=near)
         path = form.get_text("return_path")
         response = see_other(unquote(path)) if path else see_other(rendering.CART_PATH, done="added", **return_params)
+        if _CAMPAIGN_ID.fullmatch(campaign_id := request.query.get("campaign", "")):
+            remember_campaign(node, request, response, campaign_id)
         return await save_cart(node, request, cart, response)
 
     async def update_cart(request: web.Request) -> web.Response:
@@ -157,6 +162,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             after = await checkout.add_discount_code(request, after, code) if code else after
         except NodeError as error:
             response = await render_cart(request, after, error, code)
+        if removed_code and _get_campaign_cookie_name(node) in request.cookies:
+            remember_campaign(node, request, response, "")
         return await save_cart(node, request, after, response)
 
     yield web.get(rendering.CART_PATH, show_cart)
@@ -167,11 +174,29 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 
 async def load_cart(node: NodeRuntime, request: web.Request) -> ShoppingCart:
-    """Return the cart that the request's cookie holds or refers to."""
+    """Return the cart that the request's cookie holds or refers to, with the codes of the buyer's campaign."""
     cookie = _get_cookie(node, request)
     if large_carts.get_token(cookie):
-        return await node.read(large_carts.load_large_cart, cookie)
-    return cart_models.decode_cart(cookie)
+        cart = await node.read(large_carts.load_large_cart, cookie)
+    else:
+        cart = cart_models.decode_cart(cookie)
+    if campaign_id := request.cookies.get(_get_campaign_cookie_name(node)):
+        keys = await node.read(find_campaign_keys.run_until_result, node.context, campaign_id, cart)
+        # A link never displaces a code that the buyer has entered.
+        cart = replace(cart, discount_keys={**(keys or {}), **cart.discount_keys})
+    return cart
+
+
+def remember_campaign(node: NodeRuntime, request: web.Request, response: web.Response, campaign_id: str) -> None:
+    """Apply a campaign's code to whatever the buyer puts in the cart, or stop that if *campaign_id* is empty.
+
+    It has a cookie of its own, because pages outside the cart's path cannot read the cart.
+    """
+    _set_cookie(node, request, response, _get_campaign_cookie_name(node), campaign_id, is_kept=bool(campaign_id))
+
+
+def _get_campaign_cookie_name(node: NodeRuntime) -> str:
+    return f"{rendering.get_cart_cookie_name(node.context.member_id)}_campaign"
 
 
 def _get_cookie(node: NodeRuntime, request: web.Request) -> str:
@@ -192,16 +217,24 @@ async def save_cart(
         cookie = await node.write(large_carts.save_large_cart, node.context, cart, token, is_guest=is_guest)
     elif token:
         await node.write(lambda tx: tx.table(LargeCartTable).delete(token))
+    name = rendering.get_cart_cookie_name(node.context.member_id)
+    _set_cookie(node, request, response, name, cookie, is_kept=bool(cart.items) or keep_empty)
+    return response
+
+
+def _set_cookie(
+    node: NodeRuntime, request: web.Request, response: web.Response, name: str, value: str, *, is_kept: bool
+) -> None:
     response.set_cookie(
-        rendering.get_cart_cookie_name(node.context.member_id),
-        cookie,
-        max_age=large_carts.CART_MAX_AGE_S if cart.items or keep_empty else 0,
+        name,
+        value,
+        max_age=large_carts.CART_MAX_AGE_S if is_kept else 0,
         path=rendering.CART_PATH,
         httponly=True,
         samesite="Lax",
         secure=csrf.is_https(request, node.context.config.public_url),
     )
-    return mark_no_store(response)
+    mark_no_store(response)
 
 
 async def prepare_payment(node: NodeRuntime, request: web.Request, response: web.Response, access_token: str) -> None:

@@ -351,6 +351,12 @@ def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: 
     return cards
 
 
+def format_listing_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
+    """Return the data for the card of a single listing."""
+    offer = OfferHit(bytes.fromhex(listing["member"]), listing["sku"], 0, None)
+    return format_card(catalog, listing, ProductHit(offer, 0, None, 1, None))
+
+
 def format_card(
     catalog: CatalogReader, listing: ListingView, product: ProductHit, near_parameter: str = ""
 ) -> ProductCard:

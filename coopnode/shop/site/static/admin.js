@@ -53,11 +53,6 @@ for (const form of document.querySelectorAll("form.count")) {
   });
 }
 
-for (const button of document.querySelectorAll("button[data-print]")) {
-  button.hidden = false;
-  button.addEventListener("click", () => print());
-}
-
 for (const button of document.querySelectorAll("button[data-copy]")) {
   const input = document.getElementById(button.dataset.copy);
   button.hidden = !navigator.clipboard; // available only with HTTPS or on localhost

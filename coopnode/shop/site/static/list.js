@@ -55,7 +55,4 @@ if (plan) {
   busyButton?.form.addEventListener("submit", ({ submitter }) => {
     if (submitter === busyButton) busyButton.textContent = busyButton.dataset.busy;
   });
-  const printButton = plan.querySelector("[data-print]");
-  printButton.hidden = false;
-  printButton.addEventListener("click", () => window.print());
 }

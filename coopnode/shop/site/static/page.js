@@ -149,3 +149,8 @@ for (const image of document.querySelectorAll(".media img, .avatar img")) {
   else image.addEventListener("error", () => image.remove());
 }
 for (const input of document.querySelectorAll("[data-page-url]")) if (location.hash.startsWith("#coopnode")) input.value ||= location.href;
+
+for (const button of document.querySelectorAll("button[data-print]")) {
+  button.hidden = false;
+  button.addEventListener("click", () => print());
+}

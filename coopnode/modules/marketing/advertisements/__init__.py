@@ -1,0 +1,1 @@
+"""Advertisements that the members grant to contributors by vote."""

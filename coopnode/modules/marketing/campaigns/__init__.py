@@ -1,0 +1,1 @@
+"""Campaigns in which several shops honor one discount code."""

@@ -1,0 +1,123 @@
+"""Read campaigns with their offers.
+
+An offer is an ordinary discount code whose key the seller has made public. Pages therefore show the very terms that
+the checkout applies, also while the seller is offline.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.modules.marketing import votes
+from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
+from coopnode.modules.marketing.promotions import CampaignContent, SharedPromotion, get_today, load_promotions
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+
+JointCampaign = SharedPromotion[CampaignContent]
+_CODE_LETTERS = "BCDFGHJKMNPRSTXZ"
+"""One for each hex digit. Without vowels and digits, they spell no word or year."""
+_MIN_ID_CHARS = 8
+
+
+def get_code(campaign: JointCampaign) -> str:
+    """Return a campaign's code. Its ending follows from the ID, so it is not one that some shop uses privately."""
+    ending = "".join(_CODE_LETTERS[int(digit, 16)] for digit in campaign.id[:4])
+    return f"{campaign.content.code_prefix}-{ending}"
+
+
+def get_path(campaign: JointCampaign) -> str:
+    """Return the path of a campaign's link."""
+    return f"/campaigns/{campaign.id}"
+
+
+def find_offer(campaign: JointCampaign, seller: SellerTerms) -> codes.CodeTerms | None:
+    """Return the terms on which a seller takes part, or None if they do not, or no longer."""
+    terms = codes.find_terms(seller, campaign.publishers.get(seller.member_id, b""))
+    if terms is None or terms.code != get_code(campaign) or terms.is_used_up or seller.now_ms >= terms.until_ms:
+        return None
+    return terms
+
+
+class CampaignReader:
+    """The campaigns that this site shows, from one snapshot."""
+
+    def __init__(self, tx: Transaction, context: NodeContext, catalog: CatalogReader | None = None) -> None:
+        self._tx = tx
+        self._context = context
+        self._catalog = catalog or CatalogReader(tx, context)
+        self.campaigns = load_promotions(tx, context, self._catalog, CampaignContent)
+
+    def require(self, text: str) -> JointCampaign:
+        """Return the campaign with a code, a title or the start of an ID. Raises NodeError for none or several."""
+        # An ID comes first, or a member could make it ambiguous by using it as a title.
+        matches = [campaign for campaign in self.campaigns.values() if campaign.id.startswith(text)]
+        if not matches or len(text) < _MIN_ID_CHARS:
+            matches = [
+                campaign
+                for campaign in self.campaigns.values()
+                if text.upper() in (get_code(campaign), campaign.content.title.upper())
+            ]
+        if not matches:
+            raise NotFoundError("This campaign does not exist, or has been withdrawn.")
+        if len(matches) > 1:
+            raise InvalidInputError("Several campaigns match '{text}'. Enter the ID.", text=truncate_input(text))
+        return matches[0]
+
+    def list_public(self) -> list[CampaignSchema]:
+        """Return the running and upcoming campaigns that have offers."""
+        views = (
+            self.build_view(campaign)
+            for campaign in self.campaigns.values()
+            if campaign.content.get_phase(self._context) != "ended"
+        )
+        return [view for view in views if view.offers]
+
+    def list_featured(self) -> list[CampaignSchema]:
+        """Return the running campaigns with offers that the members have voted onto every home page."""
+        views = (
+            self.build_view(campaign)
+            for campaign in self.campaigns.values()
+            if campaign.content.get_phase(self._context) == "running" and self._is_featured(campaign)
+        )
+        return [view for view in views if view.offers]
+
+    def build_view(self, campaign: JointCampaign) -> CampaignSchema:
+        """Return a campaign with its offers. Their order changes daily, so that no shop is always first."""
+        content = campaign.content
+        today = str(get_today(self._context)).encode()
+        sellers = sorted(campaign.publishers, key=lambda member_id: sha256(today + member_id).digest())
+        return CampaignSchema(
+            id=campaign.id,
+            path=get_path(campaign),
+            title=content.title,
+            text=content.text,
+            image_path=campaign.image_path if self._context.config.images else "",
+            code=get_code(campaign),
+            first_day=str(content.first_day),
+            last_day=str(content.last_day),
+            phase=content.get_phase(self._context),
+            is_featured=self._is_featured(campaign),
+            offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
+        )
+
+    def _is_featured(self, campaign: JointCampaign) -> bool:
+        return votes.is_approved(self._tx, self._context, self._catalog, get_path(campaign))
+
+    def _build_offer(self, campaign: JointCampaign, member_id: bytes) -> CampaignOfferSchema | None:
+        terms = find_offer(campaign, SellerTerms(self._tx, self._context, member_id))
+        if terms is None or not self._catalog.visibility.takes_orders(member_id):
+            return None
+        return CampaignOfferSchema(
+            member=member_id.hex(),
+            member_name=self._catalog.get_member_name(member_id),
+            discount_bp=terms.discount_bp,
+            amount=PriceSchema.from_minor(terms.amount_minor, terms.currency) if terms.amount_minor else None,
+            minimum=PriceSchema.from_minor(terms.minimum_minor, terms.currency) if terms.minimum_minor else None,
+            skus=terms.skus,
+        )

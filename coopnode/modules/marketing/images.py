@@ -1,0 +1,36 @@
+"""The images of promotions. Each site serves them itself, so that their owners learn nothing about visitors."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.errors import NotFoundError
+from coopnode.common.image_processing import LARGE_SIZE_PX
+from coopnode.modules.marketing.promotions import PromotionContent, PromotionImage, load_promotions
+from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, YEAR_S
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.products.image_proxy import ImageProxy
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the image route."""
+    node = services.node
+    images = services.get(ImageProxy)
+
+    def require_image(tx: Transaction, promotion_id: str) -> PromotionImage:
+        catalog = node.open_catalog(tx)
+        promotion = load_promotions(tx, node.context, catalog, PromotionContent).get(promotion_id)
+        image = promotion.content.image if promotion and node.context.config.images else None
+        if image is None or not catalog.visibility.shows_member(image.member_id):
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return image
+
+    async def get_image(request: web.Request) -> web.Response:
+        """Return the image of a campaign or advertisement."""
+        image = await node.read(require_image, request.match_info["promotion"])
+        return await images.respond(image.member_id, image.digest.hex(), LARGE_SIZE_PX, YEAR_S)
+
+    yield web.get("/promotions/{promotion}/image", get_image)

@@ -1,0 +1,225 @@
+"""Joint campaigns: cara starts one, anna and bert sell flour and salt, and guests buy on bert's site."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from coopnode.common.errors import NodeError
+from coopnode.modules.marketing import promotions, votes
+from coopnode.modules.marketing.campaigns import rpc_schemas as schemas
+from coopnode.modules.marketing.campaigns.service import CampaignReader
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.crypto.discount_codes import derive_code_key
+from coopnode.protocol.encoding import decode, encode
+from coopnode.shop.cart import checkout_service
+from coopnode.shop.discounts import codes
+from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, RemoveDiscountCode, SetDiscountCode
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.treasury.reports import list_approved_spending
+from tests.support import voting
+from tests.support.admin_session import log_in_admin
+from tests.support.guest_browser import GuestBrowser
+from tests.support.html_pages import parse_page
+from tests.support.order_environment import FLOUR, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
+
+ALL_YES = dict.fromkeys(("anna", "bert", "cara"), "yes")
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = create_environment(tmp_path, others=("cara",))
+    net = environment.net
+    for name, sku in (("anna", "rye"), ("bert", "flour"), ("cara", "flour")):
+        net.run_operation(name, rpc(AddListing), sku=sku, listing=FLOUR, quantity_milli=50_000)
+    net.run_operation("cara", rpc(schemas.AddCampaign), title="Harvest", text="Fresh in.", last_day="2027-01-16")
+    run(environment, "anna", schemas.JoinCampaign, skus=["flour"], percent="10")
+    yield environment
+    net.close()
+
+
+def run(env: OrderEnvironment, name: str, request_type: Any, **fields: Any) -> Any:
+    return env.net.run_operation(name, rpc(request_type), campaign="Harvest", **fields)
+
+
+def get_campaign(env: OrderEnvironment) -> Any:
+    return run(env, "bert", schemas.GetCampaign)["campaign"]
+
+
+def pass_proposal(env: OrderEnvironment, **fields: Any) -> None:
+    poll = run(env, "cara", schemas.ProposeCampaign, closes=f"{voting.WINDOW_MS // 1_000}s", **fields)["id"]
+    voting.advance_time(env.net, 1)
+    voting.cast_ballots(env.net, poll, **ALL_YES)
+    voting.advance_time(env.net)
+
+
+def get_results(env: OrderEnvironment, name: str) -> list[tuple[int, int, int]]:
+    rows = run(env, name, schemas.GetCampaign)["results"]
+    return [(row["order_count"], row["total"]["minor"], row["discount"]["minor"]) for row in rows]
+
+
+async def test_link_applies_the_code_at_participants_only_while_they_are_offline(
+    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    campaign = get_campaign(env)
+    run(env, "bert", schemas.JoinCampaign, skus=["flour"], amount="3")
+    env.net.run_operation("cara", rpc(SetDiscountCode), code=campaign["code"], percent="50")
+    anna, bert, cara = (env.net[name].member_id.hex() for name in ALL_YES)
+    async with serve_member(env.net, "bert") as node:
+        guest = GuestBrowser(node)
+        page = await guest.page((await guest.get(campaign["path"])).headers["Location"])
+        await guest.add_to_cart((anna, "rye", 4))
+        assert campaign["code"] not in (await guest.page("/cart")).text
+        await guest.add_to_cart((anna, "flour", 4), (bert, "flour", 4), (cara, "flour", 4))
+        assert "€36.00" in (await guest.page("/cart")).text  # 16 at 2.50, less 1.00 and 3.00
+        assert (await guest.check_out()).status == 303
+
+        await guest.add_to_cart((anna, "flour", 4))
+        await guest.post("/cart/update", {"item": f"{anna}:4:flour", "quantity": "4", "remove_code": anna})
+        assert campaign["code"] not in (await guest.page("/cart")).text
+        action = next(path for path in page.attribute_values("form", "action") if path.startswith("/cart"))
+        await guest.post(action, {"add": f"{anna}:1:flour"})
+        assert campaign["code"] in (await guest.page("/cart")).text
+    env.net.stop("bert")
+    env.net.start("bert")
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+    assert [get_results(env, name) for name in ALL_YES] == [[(1, 1_900, 100)], [(1, 700, 300)], []]
+
+
+async def test_api_lists_the_code_and_takes_it_at_checkout(env: OrderEnvironment) -> None:
+    async with serve_member(env.net) as node:
+        (campaign,) = (await node.json("/api/v1/campaigns"))["campaigns"]
+        order = {"member": campaign["offers"][0]["member"], "items": [{"sku": "flour", "quantity": 4}]}
+        body = {"orders": [order], "customer": {"name": "Gil", "email": "gil@example.org"}, "access_token": "a" * 28}
+        assert (await node.request("POST", "/api/v1/checkout", json=body | {"discount_code": "NONE"})).status == 400
+        for _attempt in range(2):
+            response = await node.request("POST", "/api/v1/checkout", json=body | {"discount_code": campaign["code"]})
+            assert '"9.00 EUR"' in response.text
+            await node.perform(rpc(schemas.LeaveCampaign), campaign="Harvest")
+
+
+def test_amendment_extends_the_discount_to_campaign_products_only(env: OrderEnvironment) -> None:
+    key = derive_code_key(get_campaign(env)["code"], env.net["anna"].member_id)
+    order = env.buy(("flour", 4), data={"discount_key": key})
+    env.post.execute("anna", rpc(AmendOrder), order=order, changes={"quantities": [["flour", 8], ["rye", 4]]})
+    env.send_event(
+        "bert", order, "accept_amendment", amendment=env.view_order("bert", order)["pending_amendment"]["id"]
+    )
+    assert get_results(env, "anna") == [(1, 2_800, 200)]
+
+
+def test_joining_takes_neither_anothers_product_nor_a_private_code(env: OrderEnvironment) -> None:
+    with pytest.raises(NodeError, match="'salt' is not in your shop"):
+        run(env, "bert", schemas.JoinCampaign, skus=["salt"], percent="90")
+    env.net.run_operation("bert", rpc(SetDiscountCode), code=get_campaign(env)["code"], percent="50")
+    with pytest.raises(NodeError, match="already use the code"):
+        run(env, "bert", schemas.JoinCampaign, skus=["flour"], percent="5")
+    run(env, "bert", schemas.LeaveCampaign)
+    assert [code["discount_bp"] for code in env.net.run_operation("bert", rpc(ListDiscountCodes))["codes"]] == [5_000]
+
+
+def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEnvironment) -> None:
+    before = get_campaign(env)
+
+    def alter(tx: Transaction, context: NodeContext) -> None:
+        campaign = CampaignReader(tx, context).require("Harvest")
+        record = {"content": campaign.encoded.replace(b"Fresh", b"Stale")}
+        own_records.publish_records(tx, context, [(promotions.PROMOTION, campaign.id.encode(), record)])
+
+    env.net.run_operation("cara", alter)
+    assert run(env, "cara", schemas.GetCampaign)["is_participant"] is False
+    assert get_campaign(env) == before
+    run(env, "cara", schemas.LeaveCampaign)
+    assert get_campaign(env) == before
+    env.net.run_operation("anna", rpc(RemoveDiscountCode), code=before["code"])
+    assert not get_campaign(env)["offers"]
+
+
+def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    (record,) = context.database.read(own_records.get_own_records, context, "discount-code").values()
+    assert "encrypted" not in decode(record, len(record))
+
+
+def test_only_an_explicit_motion_features_a_campaign(env: OrderEnvironment) -> None:
+    text = votes.format_decision(get_campaign(env)["path"], "", is_shown=True)
+    voting.run_poll(env.net, ALL_YES, text=f"Let us never do this:\n{text}")
+    voting.run_poll(env.net, dict.fromkeys(ALL_YES, "Never"), text=text, options=["Now", "Never"])
+    voting.run_poll(env.net, dict.fromkeys(ALL_YES, "no"), text=text)
+    assert not get_campaign(env)["is_featured"]
+    pass_proposal(env)
+    assert get_campaign(env)["is_featured"]
+    pass_proposal(env, stop=True)
+    assert not get_campaign(env)["is_featured"]
+
+
+async def test_vote_funds_it_and_puts_it_on_home_pages_until_it_ends(env: OrderEnvironment) -> None:
+    pass_proposal(env, budget="150", to="Print shop")
+    path = get_campaign(env)["path"]
+    async with serve_member(env.net, "bert") as node:
+        (approval,) = await node.node.read(list_approved_spending, node.node.context.require_coop())
+        assert approval.amount_minor == 15_000
+        pages = ("/", "/market", "/campaigns", "/?q=flour")
+        assert [path in (await node.get(page)).text for page in pages] == [True, True, True, False]
+        env.net.clock.tick(3 * 24 * 60)
+        admin = await log_in_admin(node)
+        assert not any([path in (await admin.get(page)).text for page in pages])
+        assert "has ended" in parse_page(await node.get(f"{path}/offers")).text
+        assert (
+            "has ended" in parse_page(await admin.post_form(f"/admin{path}/join", skus="flour", percent="5"), 400).text
+        )
+
+
+async def test_admin_pages_start_join_propose_and_leave(env: OrderEnvironment) -> None:
+    async with serve_member(env.net) as node:
+        admin = await log_in_admin(node)
+        assert (
+            "in the past"
+            in parse_page(await admin.post_form("/admin/campaigns", title="A", last_day="2020-01-01"), 400).text
+        )
+        started = await admin.post_form("/admin/campaigns", title="Fête", first_day="2027-03-01", last_day="2027-03-09")
+        path = started.headers["Location"].partition("?")[0]
+        public_path = path.removeprefix("/admin")
+        assert "No shop has an offer" in parse_page(await node.get(f"{public_path}/offers")).text
+        await admin.post_form(f"{path}/join", skus="flour\r\nsalt", amount="2", minimum="20", max_uses="")
+        assert "€2.00 off · Minimum order €20.00" in parse_page(await admin.get(path)).text
+        assert "not valid yet" in parse_page(await node.get(f"{public_path}/offers")).text
+        assert "FETE-" in parse_page(await node.get(f"{public_path}/poster")).text
+        assert (await admin.post_form(f"{path}/propose", budget="5")).status == 400
+        proposal = await admin.get((await admin.post_form(f"{path}/propose")).headers["Location"])
+        assert f'href="{public_path}"' in proposal.text
+        await admin.post_form(f"{path}/leave")
+        assert (await node.get(public_path)).status == 404
+
+
+async def test_pages_survive_hostile_content_and_terms(env: OrderEnvironment) -> None:
+    content = {"kind": "campaign", "title": "<script>\x1b\u202e", "text": "[a](javascript:a)\0", "code_prefix": "A"}
+    extremes = {"first_day": "0001-01-01", "last_day": "9999-12-31", "image": [bytes(20), bytes(32)]}
+
+    def publish(tx: Transaction, context: NodeContext) -> None:
+        for fields in (content | extremes, content, content | extremes | {"last_day": "never"}):
+            promotions.publish_copy(tx, context, encode(fields), b"short")
+        (own,) = codes.list_codes(tx)
+        terms = replace(own.terms, skus=("", "\0", "x" * 999), amount_minor=10**15, currency="ZZZ")
+        codes.save_code(tx, context, replace(own, terms=terms))
+
+    env.net.run_operation("anna", publish)
+    campaigns = env.net.run_operation("bert", rpc(schemas.ListCampaigns))["campaigns"]
+    assert len(campaigns) == 2
+    async with serve_member(env.net, "bert") as node:
+        admin = await log_in_admin(node)
+        for campaign in campaigns:
+            for page in ("{path}/offers", "{path}/poster", "/admin{path}", "/admin/campaigns"):
+                parse_page(await admin.get(page.format(**campaign)))
+            assert (await node.get(f"/promotions/{campaign['id']}/image")).status == 404
