@@ -19,8 +19,9 @@ MODULE = Module(
         MenuEntry("coop", Message("Guides"), "/admin/guides", "governance:vote"),
         MenuEntry("coop", Message("Co-op brands"), "/admin/brands", "governance:read"),
     ],
-    routes={"pages": ["/guides", "/brands/"]},
+    routes={"pages": ["/guides"], "brands.pages": ["/brands/"]},
+    hooks={"brands.hooks": ["list_tasks"]},
     collections=["brand"],
-    panels=["offer_badges"],
+    panels=["offer_badges", "footer_links"],
     entry_panels=["coop_tabs"],
 )

@@ -12,7 +12,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.modules.guides import rpc_schemas as schemas
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.forms import FormErrors, parse_form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import REMOVED
 from coopnode.shop.site.redirects import see_other
@@ -63,6 +63,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await page.render(request, form, FormErrors.of(error))
         return see_other(f"/guides/{quote(saved.name)}", language=saved.language)
 
+    async def confirm_guide(request: web.Request, form: Form) -> web.StreamResponse:
+        """Confirm having read the version that the page showed."""
+        confirmation = parse_form(schemas.ConfirmGuide, form)
+        await admin.execute(request, confirmation)
+        return see_other(f"/guides/{quote(confirmation.name)}?language={quote(confirmation.language)}#readers")
+
     async def get_latest_version_ms(request: web.Request, name: str, language: str) -> int:
         try:
             guide = await admin.execute(request, schemas.GetGuide(name, language))
@@ -74,3 +80,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.route(schemas.SetGuide)
     yield page.action("/remove", schemas.RemoveGuide, REMOVED, refill=False)
     yield admin.form_route(PATH, save_guide, schemas.SetGuide)
+    yield admin.form_route(f"{PATH}/confirm", confirm_guide, schemas.ConfirmGuide)

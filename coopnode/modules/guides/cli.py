@@ -35,6 +35,8 @@ def _print_guide(result: schemas.GuideView) -> None:
             for entry in result.versions
         ],
     )
+    for entry in result.confirmations:
+        output.print_line(f"Read by {entry.member_name}{'' if entry.is_current else ' (an earlier version)'}")
 
 
 @add_command(guide, "set", "opening-a-shop.md --note 'new prices for boxes'")
@@ -86,3 +88,4 @@ def _print_guides(result: schemas.GuideList) -> None:
 add_operation(guide, schemas.ListGuides, _print_guides, "--language de")
 add_operation(guide, schemas.RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)
 add_operation(guide, schemas.GetGuide, _print_guide, "opening-a-shop", "opening-a-shop --version 1")
+add_operation(guide, schemas.ConfirmGuide, "Confirmed that you have read '{name}'.", "opening-a-shop", broadcast=True)

@@ -15,9 +15,11 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import ENGLISH
 from coopnode.common.text import slugify
-from coopnode.modules.guides import office_records
+from coopnode.modules.guides import confirmations, office_records
 from coopnode.modules.guides.rpc_schemas import (
+    ConfirmGuide,
     GetGuide,
+    GuideConfirmation,
     GuideList,
     GuideVersion,
     GuideView,
@@ -86,8 +88,24 @@ def get_guide(tx: Transaction, context: NodeContext, request: GetGuide, *, is_me
     ]
     index = len(versions) - number
     return GuideView(
-        **asdict(history[index]), text=versions[index].fields["text"], languages=sorted(languages), versions=history
+        **asdict(history[index]),
+        text=versions[index].fields["text"],
+        languages=sorted(languages),
+        versions=history,
+        confirmations=_list_confirmations(tx, context, catalog, name, languages.values()) if is_member else [],
     )
+
+
+def _list_confirmations(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, name: str, translations: Collection[GuideRecords]
+) -> list[GuideConfirmation]:
+    latest = {versions[0].at_ms for versions in translations}
+    confirmed = []
+    for member, member_name in catalog.list_member_names(include_hidden=True):
+        version_ms = confirmations.find_confirmed_version_ms(tx, context, bytes.fromhex(member), name)
+        if version_ms is not None:
+            confirmed.append(GuideConfirmation(member, member_name, version_ms in latest))
+    return confirmed
 
 
 def find_guide_image_url(tx: Transaction, context: NodeContext, name: str, image_name: str) -> str | None:
@@ -153,6 +171,13 @@ def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) ->
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
+def confirm_guide(tx: Transaction, context: NodeContext, request: ConfirmGuide) -> PublishResult:
+    """Confirm that this member has read a version of a guide. Raises NotFoundError."""
+    guide = get_guide(tx, context, GetGuide(request.name, request.language, request.version))
+    confirmations.publish_confirmation(tx, context, guide.name, guide.updated_at_ms)
+    return PublishResult(publication_status.get_publication_status(tx, context))
+
+
 # Helpers
 
 
@@ -183,5 +208,6 @@ OPERATIONS = (
     query(ListGuides, list_guides),
     query(GetGuide, get_guide),
     mutation(SetGuide, set_guide),
+    mutation(ConfirmGuide, confirm_guide),
     mutation(RemoveGuide, remove_guide),
 )

@@ -9,8 +9,7 @@ from aiohttp import web
 from msgspec.structs import asdict
 
 from coopnode.common import i18n
-from coopnode.common.errors import NotFoundError
-from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
+from coopnode.common.image_processing import LARGE_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.guides import office_records, operations
@@ -18,11 +17,10 @@ from coopnode.modules.guides.brands import operations as brands
 from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api import catalog
-from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, YEAR_S
+from coopnode.node.server.api.images import YEAR_S
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import EDITOR
-from coopnode.protocol.durations import HOUR_S
 from coopnode.shop.products.image_proxy import ImageProxy
 from coopnode.shop.site.admin.auth import AdminAuth
 from coopnode.shop.site.rendering import render_page
@@ -72,18 +70,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         )
         return await images.respond(b"", source, LARGE_SIZE_PX, YEAR_S)
 
-    async def get_brand_logo(request: web.Request) -> web.Response:
-        """Return the logo of a co-op brand."""
-        all_brands = await node.read(brands.load_brands, node.context)
-        brand = all_brands.get(request.match_info["name"])
-        if brand is None or not brand.logo_url or not node.context.config.images:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
-        return await images.respond(b"", brand.logo_url, THUMBNAIL_SIZE_PX, max_age_s)
-
     return [
         web.get("/guides", list_guides),
         web.get("/guides/{name}", show_guide),
         web.get("/guides/{name}/image/{image}", get_guide_image),
-        web.get("/brands/{name}/logo", get_brand_logo),
     ]

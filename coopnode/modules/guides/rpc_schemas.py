@@ -27,12 +27,23 @@ class GuideVersion(Struct):
     members_only: bool
 
 
+class GuideConfirmation(Struct):
+    """A member who has confirmed reading a guide."""
+
+    member: str
+    member_name: str
+    is_current: bool
+    """Whether they read the latest version, in any language."""
+
+
 class GuideView(GuideVersion):
     """A version of a guide with its text, translations and history."""
 
     text: str
     languages: list[str]
     versions: list[GuideVersion]
+    confirmations: list[GuideConfirmation]
+    """Empty for guests."""
 
 
 class GuideList(Struct):
@@ -87,3 +98,12 @@ class RemoveGuide(RpcRequest[PublishResult], tag="guide.remove"):
     permission = Permission.GOVERNANCE_VOTE
     name: str
     language: Annotated[str, Option("Remove only this translation.", kind="language")] = ""
+
+
+class ConfirmGuide(RpcRequest[PublishResult], tag="guide.confirm"):
+    """Confirm that you have read the guide NAME. A brand license can require that."""
+
+    permission = Permission.GOVERNANCE_VOTE
+    name: str
+    language: Annotated[str, Option("The language that you read.", kind="language", show_default=True)] = "en"
+    version: Annotated[int | None, Option("The version that you read. Default: the latest.", limits=(1, None))] = None

@@ -16,7 +16,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_KEY_BYTES, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
 
 GUIDE = "guide"
 """Catalog collection of the co-op's public guides."""
@@ -55,6 +55,7 @@ _SCHEMAS = {
         {},
         {
             "category": validation.array(_LABEL_TEXT, 1, 8),
+            "guide": validation.text(1, MAX_KEY_BYTES),
             "withdrawn": validation.boolean,
             "skus": validation.array(validation.text(1, MAX_SKU_BYTES), 1, 128),
             "tag": _LABEL_TEXT,

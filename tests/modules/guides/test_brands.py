@@ -15,10 +15,15 @@ from coopnode.modules.guides.brands.rpc_schemas import (
     RevokeBrandLicense,
     SetBrand,
 )
+from coopnode.modules.guides.rpc_schemas import ConfirmGuide, GetGuide, SetGuide
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import AddListing
+from tests.support.admin_session import log_in_admin
+from tests.support.guest_browser import hidden_fields
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.batch
 
@@ -31,7 +36,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop("anna", "bert", "cara")
     for shop in net.members.values():
         offices: Any = shop.context.require_state().offices
-        offices["steward"] = ((net["anna"].member_id, 2**50),)
+        offices.update(dict.fromkeys(("steward", "editor"), ((net["anna"].member_id, 2**50),)))
     net.run_operation("bert", rpc(AddListing), sku="loaf", listing=LOAF)
     net.run_operation("anna", rpc(SetBrand), name="Valley Bread", description="Baked here.")
     return net
@@ -106,3 +111,41 @@ def test_only_stewards_can_manage_brands(coop: InMemoryCoop) -> None:
 def test_invalid_brand_is_rejected(coop: InMemoryCoop, arguments: dict[str, str]) -> None:
     with pytest.raises(InvalidInputError):
         coop.run_operation("anna", rpc(SetBrand), **arguments)
+
+
+def test_license_waits_for_its_holder_to_read_the_guide(coop: InMemoryCoop) -> None:
+    with pytest.raises(InvalidInputError, match="does not exist"):
+        grant_license(coop, required_guide="baking")
+    coop.run_operation("anna", rpc(SetGuide), title="Baking", text="Local grain.", members_only=True)
+    grant_license(coop, required_guide="baking")
+    coop.run_operation("cara", rpc(ConfirmGuide), name="baking")
+    assert get_logo_visibility(coop) == [False] * 3
+    coop.run_operation("bert", rpc(ConfirmGuide), name="baking")
+    assert get_logo_visibility(coop) == [True] * 3
+
+    coop.run_operation("anna", rpc(SetGuide), title="Baking", text="Local grain only.")
+    coop.run_operation("cara", rpc(ConfirmGuide), name="baking")
+    assert get_logo_visibility(coop) == [True] * 3
+    confirmations = coop.run_operation("anna", rpc(GetGuide), name="baking")["confirmations"]
+    assert {entry["member_name"]: entry["is_current"] for entry in confirmations} == {"bert": False, "cara": True}
+
+
+async def test_brand_page_shows_the_standard_and_only_licensed_products(coop: InMemoryCoop) -> None:
+    coop.run_operation("anna", rpc(SetGuide), title="Baking", text="Local grain.")
+    coop.run_operation("anna", rpc(SetGuide), title="Baking", text="Secret recipe.", members_only=True)
+    coop.run_operation("anna", rpc(SetBrand), name="Valley Bread", guide="baking")
+    coop.run_operation("bert", rpc(AddListing), sku="knife", listing=LOAF | {"title": "Knife", "category": ["Tools"]})
+    coop.run_operation("cara", rpc(AddListing), sku="loaf", listing=LOAF | {"title": "Imitation"})
+    grant_license(coop, category="Food", required_guide="baking")
+    async with serve_member(coop, "bert") as node:
+        admin = await log_in_admin(node)
+        assert "No member may use" in parse_page(await node.get("/brands/valley-bread")).text
+        assert "Guide not read yet" in parse_page(await admin.get("/admin/brands")).text
+        assert 'href="/guides/baking"' in (await admin.get("/admin")).text
+        await admin.post_form("/admin/guides/confirm", **hidden_fields(parse_page(await admin.get("/guides/baking"))))
+        assert "Read by: bert" in parse_page(await admin.get("/guides/baking")).text
+        assert "Read by" not in (await node.get("/guides/baking")).text
+        text = parse_page(await node.get("/brands/valley-bread")).text
+        words = ("Local grain", "Loaf", "Secret", "Knife", "Imitation")
+        assert [word for word in words if word in text] == ["Local grain", "Loaf"]
+        assert (await node.get("/brands/none")).status == 404

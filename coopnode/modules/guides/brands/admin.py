@@ -6,9 +6,12 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.common.i18n import get_locale
 from coopnode.common.schemas import Json
 from coopnode.modules.guides import office_records
 from coopnode.modules.guides.brands import rpc_schemas as schemas
+from coopnode.modules.guides.operations import list_guides
+from coopnode.modules.guides.rpc_schemas import ListGuides
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import STEWARD
@@ -31,7 +34,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            guides = list_guides(tx, node.context, ListGuides(get_locale())).guides
             return {
+                "guides": [(guide.name, guide.title) for guide in guides],
                 "brands": views,
                 "form": form,
                 "members": catalog.list_member_names(),

@@ -39,7 +39,8 @@ def _format_scope(grant: schemas.BrandLicense) -> str:
     if grant.until_ms:
         day = datetime.fromtimestamp(grant.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
         parts.append(f"until {day}{' (expired)' if grant.is_expired else ''}")
-    return ", ".join(filter(None, parts)) or "everything"
+    scope = ", ".join(filter(None, parts)) or "everything"
+    return f"{scope} (after `coopnode guide confirm {grant.guide}`)" if grant.is_guide_unread else scope
 
 
 add_operation(brand, schemas.ListBrands, _print_brands)

@@ -17,8 +17,9 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.inputs import parse_last_day_ms
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
-from coopnode.modules.guides import office_records
+from coopnode.modules.guides import confirmations, office_records
 from coopnode.modules.guides.brands import rpc_schemas
+from coopnode.modules.guides.operations import load_guides
 from coopnode.node.catalog import publication_status
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.member_names import resolve_current_member
@@ -97,7 +98,13 @@ def get_listing_brand(
         return None
     grant = coop_brand.licenses.get(listing["member"])
     is_licensed = catalog_office_records.can_use_brand(grant, listing["sku"], listing, context.env.now_ms())
-    return ListingBrand(coop_brand, is_licensed)
+    is_unread = _is_guide_unread(tx, context, bytes.fromhex(listing["member"]), grant or {})
+    return ListingBrand(coop_brand, is_licensed and not is_unread)
+
+
+def _is_guide_unread(tx: Transaction, context: NodeContext, member_id: bytes, grant: Mapping[str, Any]) -> bool:
+    # Any version counts, or an editor who corrects a typo would suspend every license.
+    return "guide" in grant and confirmations.find_confirmed_version_ms(tx, context, member_id, grant["guide"]) is None
 
 
 def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[rpc_schemas.BrandView]:
@@ -107,9 +114,12 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
 
     def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
         holder = asdict(catalog.get_named_member(members[member]))
-        is_expired = now_ms > fields.get("until_ms", now_ms)
-        unlimited: Json = {"category": [], "tag": "", "skus": [], "until_ms": None}
-        return convert({**unlimited, **fields, **holder, "is_expired": is_expired}, rpc_schemas.BrandLicense)
+        status = {
+            "is_expired": now_ms > fields.get("until_ms", now_ms),
+            "is_guide_unread": _is_guide_unread(tx, context, members[member], fields),
+        }
+        unlimited: Json = {"category": [], "tag": "", "skus": [], "until_ms": None, "guide": ""}
+        return convert({**unlimited, **fields, **holder, **status}, rpc_schemas.BrandLicense)
 
     return [
         rpc_schemas.BrandView(
@@ -172,7 +182,10 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_sche
         "tag": request.tag.strip(),
         "skus": [sku.strip() for sku in request.skus if sku.strip()],
         "until_ms": parse_last_day_ms(request.until, "until") if request.until else "",
+        "guide": request.required_guide,
     }
+    if request.required_guide and request.required_guide not in load_guides(tx, context, include_private=True):
+        raise InvalidInputError("This guide does not exist.").for_field("required_guide")
     if request.until and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
     return _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields)

@@ -22,6 +22,14 @@ class BrandLicense(Struct):
     skus: list[str]
     until_ms: int | None
     is_expired: bool
+    guide: str
+    """The guide that the member must confirm having read, if any."""
+    is_guide_unread: bool
+
+    @property
+    def is_in_force(self) -> bool:
+        """Whether the member may use the brand now."""
+        return not self.is_expired and not self.is_guide_unread
 
 
 class BrandView(Struct):
@@ -84,6 +92,7 @@ class GrantBrandLicense(RpcRequest[PublishResult], tag="brand.grant"):
     skus: Annotated[tuple[str, ...], Option("Limit to this product. Repeatable.", "--sku")] = ()
     until: Annotated[str, Option("Last valid day, such as 2027-12-31.")] = ""
     """The last valid day, such as 2027-12-31."""
+    required_guide: Annotated[str, Option("Name of a guide that the member must first confirm having read.")] = ""
 
 
 class RevokeBrandLicense(RpcRequest[PublishResult], tag="brand.revoke"):
