@@ -81,6 +81,8 @@ def _declare(
     is_mutating = verb != "GET"
     if is_mutating and response_type in _READ_OPERATIONS:
         operations = [*operations, _READ_OPERATIONS[response_type]]
+    inputs = msgspec.structs.fields(input_type or EmptyRequest)
+    names_resource = "{" in path or any(field.required for field in inputs)
     return AdminEndpoint(
         f"admin_{name}",
         f"/api/v1/admin{path}",
@@ -89,7 +91,7 @@ def _declare(
         query_type=EmptyRequest if is_mutating or input_type is None else input_type,
         body_type=input_type if is_mutating else None,
         is_mutating=is_mutating,
-        can_return_404=is_mutating or "{" in path,
+        can_return_404=is_mutating or names_resource,
         verb=verb,
         scopes=tuple(scope for operation in operations for scope in list_required_permissions(operation)),
     )
