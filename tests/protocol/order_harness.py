@@ -13,6 +13,7 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.builders import COOP, derive_bytes
+from tests.protocol.orders.sample_events import COLLECTED, JOINT_PAYMENT
 
 START_MS = 1_800_000_000_000
 MINUTE_MS = 60_000
@@ -23,7 +24,8 @@ SELLER = messages.make_party_id(derive_bytes("seller")[:20])
 class OrderHarness:
     """One order and the messages it is derived from."""
 
-    def __init__(self) -> None:
+    def __init__(self, buyer: bytes = BUYER) -> None:
+        self.buyer = buyer
         self.messages: list[DirectMessage] = []
 
     @property
@@ -33,7 +35,7 @@ class OrderHarness:
 
     def send(self, side: OrderSide, event: str, **fields: Any) -> RejectionReason | None:
         """Send an order event. Return the rejection reason, or None if it was applied."""
-        author, recipient = (BUYER, SELLER) if side is OrderSide.BUYER else (SELLER, BUYER)
+        author, recipient = (self.buyer, SELLER) if side is OrderSide.BUYER else (SELLER, self.buyer)
         own_messages = [previous for previous in self.messages if previous.author == author]
         message = messages.sign_direct_message(
             ORDER_MESSAGE_KIND,
@@ -86,3 +88,17 @@ class OrderHarness:
         if accepts:
             assert self.send(OrderSide.SELLER, "accept", number="2027-00001", **accept_fields) is None
         return self.order
+
+
+def place_collected_order(price_minor: int, *, accepts: bool = True) -> OrderHarness:
+    """Return a guest's order of two pieces for pickup, which their site may collect."""
+    harness = OrderHarness(messages.make_party_id(BUYER[:20], 1))
+    harness.place_order(
+        [{"sku": "x", "title": "X", "quantity": 2, "unit_price_minor": price_minor}],
+        {"name": "pickup", "kind": "pickup", "fee_minor": 0},
+        accepts=accepts,
+        request_fields={"joint_payment": JOINT_PAYMENT},
+        quote_fields={"payment_methods": [COLLECTED]},
+        payment_method=0,
+    )
+    return harness

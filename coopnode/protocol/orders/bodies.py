@@ -116,6 +116,17 @@ class PayeeAccount(IbanAccount, total=False):
     account_number: str
 
 
+class JointPaymentTerms(TypedDict, total=False):
+    """How the buyer pays their site for several orders at once."""
+
+    subject: bytes
+    currency: str
+    in_advance: bool
+    method: str
+    order_count: int
+    due_days: int
+
+
 class QuotedPayment(TypedDict, total=False):
     """One of a quote's payment methods."""
 
@@ -124,6 +135,7 @@ class QuotedPayment(TypedDict, total=False):
     account: IbanAccount
     at_door: object  # not validated
     check: object  # not validated
+    collected: bool
     due_days: int
     monthly_invoice: bool
     national_account: object  # not validated
@@ -186,6 +198,7 @@ class RequestBody(TypedDict, total=False):
     for_group_buy: str
     group_buy: str
     guest: bool
+    joint_payment: JointPaymentTerms
     language: str
     legal: Rows
     max_prices: list[int]
@@ -282,6 +295,7 @@ class EventBody(TypedDict, total=False):
     method: str
     paid_ms: int
     payment_id: str
+    transactions: Rows
     until_ms: int
     url: str
 

@@ -62,6 +62,10 @@ class OrderEventKind(StrEnum):
     REQUEST_PAYMENT_LINK = "request_payment_link"
     """Asks for a new PAYMENT_LINK, because the last one has expired or the balance has changed."""
     ACCEPT_AMENDMENT = "accept_amendment"
+    PAYMENT_RECEIPT = "payment_receipt"
+    """States how much the buyer's site has collected for the seller in all."""
+    CONFIRM_REPAYMENT = "confirm_repayment"
+    """The collector has got a remittance back."""
     UPDATE_PICKUPS = "update_pickups"
     """Tells the carrier of a consolidated delivery the current state of the orders to collect."""
 
@@ -77,6 +81,8 @@ class OrderEventKind(StrEnum):
     REFUND = "refund"
     CONFIRM_PAYMENT = "confirm_payment"
     PAYMENT_LINK = "payment_link"
+    CONFIRM_REMITTANCE = "confirm_remittance"
+    """The collector has passed money on, outside the monthly statement."""
     PAYMENT_REMINDER = "payment_reminder"
     CORRECT_CUSTOMER = "correct_customer"
     """Its private part replaces fields of the customer's details."""
@@ -262,6 +268,7 @@ PAYMENT_METHOD = _map_schema(
     {"name": validation.text(1, MAX_NAME_BYTES), "kind": validation.one_of(*PaymentKind)},
     {
         "account": _ACCOUNT,
+        "collected": validation.boolean,  # licenses the buyer's site to take the money
         "due_days": validation.integer(0, 365),
         "monthly_invoice": validation.boolean,
         "on_account": validation.boolean,
@@ -275,6 +282,24 @@ _PAYMENT_FIELDS = {
     "paid_ms": _MS,
     "payment_id": _PAYMENT_ID,  # idempotency key: the provider's or bank's ID of the transaction
 }
+_JOINT_PAYMENT = _map_schema(
+    {
+        "subject": validation.binary(16),
+        "currency": records.validate_currency,
+        "in_advance": validation.boolean,
+        "method": validation.text(1, MAX_NAME_BYTES),
+        "order_count": validation.integer(1, 1_000),
+    },
+    {"due_days": validation.integer(0, 365)},
+)
+MAX_RECEIPT_TRANSACTIONS = 50
+_TRANSACTION = validation.tuple_of(
+    ("amount_minor", _AMOUNT_DELTA),
+    ("paid_ms", _MS),
+    ("method", validation.text(0, 100)),
+    ("payment_id", validation.text(0, 255)),
+)
+_REMITTANCE_FIELDS = {"amount_minor": validation.integer(1, MAX_PRICE_MINOR), "paid_ms": _MS}
 _PICKUP = _map_schema(
     {"member": _MEMBER, "number": _SHORT_TEXT, "status": validation.one_of(*PickupStatus)},
     {
@@ -327,6 +352,7 @@ EVENT_SCHEMAS: dict[
             "exemption": _EXEMPTION,  # counts only if `entered_by_seller` does
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
+            "joint_payment": _JOINT_PAYMENT,  # asks for a license to collect the payment
             "language": validation.text(2, 35),
             "legal": _LEGAL_TEXTS,  # the seller's texts that the buyer was shown
             "named_taxes": validation.boolean,  # the buyer's node knows `markdown_minor`, `taxes` and `unshipped`
@@ -458,6 +484,12 @@ EVENT_SCHEMAS: dict[
         {"amount_minor": _MINOR, "payment_id": _PAYMENT_ID, "until_ms": _MS, "url": _URL},
         {},
     ),
+    OrderEventKind.PAYMENT_RECEIPT: (
+        {"paid_ms": _MS, "total_minor": _MINOR},
+        {"transactions": validation.array(_TRANSACTION, 0, MAX_RECEIPT_TRANSACTIONS)},
+    ),
+    OrderEventKind.CONFIRM_REMITTANCE: (_REMITTANCE_FIELDS, {}),
+    OrderEventKind.CONFIRM_REPAYMENT: (_REMITTANCE_FIELDS, {}),
     OrderEventKind.PAYMENT_REMINDER: ({}, {"text": _TEXT}),
     OrderEventKind.DISPUTE: ({"text": _TEXT}, {}),
     OrderEventKind.CLOSE_DISPUTE: ({}, {"text": _TEXT}),

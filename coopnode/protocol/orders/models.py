@@ -199,6 +199,10 @@ class OrderState:
     """The payment method chosen by the buyer; None if the quote offers none."""
     payments: tuple[OrderPayment, ...] = ()
     """All confirmed payments and refunds, including those in other currencies."""
+    receipt_minor: int = 0
+    """The total of the collector's latest receipt under the current quote."""
+    remitted_minor: int = 0
+    """What the collector has passed on outside the monthly statement, less repayments."""
     dispute: str = ""
     """The buyer's open complaint."""
     history: tuple[OrderEvent, ...] = ()
@@ -276,6 +280,17 @@ class OrderState:
             self.seller
         )
         return is_between_members and self.quote is not None and bool(self.quote.get("on_statement"))
+
+    @property
+    def is_collected(self) -> bool:
+        """Whether both sides have agreed that a guest pays their site instead of the seller."""
+        is_licensed = (self.payment_method or {}).get("collected", False)
+        return is_licensed and "joint_payment" in (self.request or {}) and is_guest_party(self.buyer)
+
+    @property
+    def collected_minor(self) -> int:
+        """What the buyer has paid the seller through the collector. A receipt counts once the order is accepted."""
+        return self.receipt_minor if self.number else 0
 
     @property
     def exemption_category(self) -> str:

@@ -15,7 +15,7 @@ from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.protocol.orders import amendments, events, invoices, payments, transitions
+from coopnode.protocol.orders import amendments, collecting, events, invoices, payments, transitions
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderLine, OrderShipment, OrderState, compute_quote_total
@@ -108,6 +108,7 @@ def _on_quote(order: OrderState, body: QuoteBody, message_id: bytes) -> OrderSta
         payment_method=None,
         placement=None,
         purchase_order_number="",
+        receipt_minor=0,
     )
 
 
@@ -241,6 +242,9 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, Any, bytes], OrderState]] 
     OrderEventKind.REPORT_PAYMENT: payments.apply_payment_report,
     OrderEventKind.CONFIRM_PAYMENT: payments.apply_payment,
     OrderEventKind.REFUND: payments.apply_refund,
+    OrderEventKind.PAYMENT_RECEIPT: collecting.apply_receipt,
+    OrderEventKind.CONFIRM_REMITTANCE: collecting.apply_remittance,
+    OrderEventKind.CONFIRM_REPAYMENT: collecting.apply_repayment,
     OrderEventKind.REQUEST_PAYMENT_LINK: _leave_unchanged,
     OrderEventKind.PAYMENT_LINK: _leave_unchanged,
     OrderEventKind.CORRECT_CUSTOMER: _leave_unchanged,

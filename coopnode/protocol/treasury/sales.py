@@ -29,6 +29,7 @@ DELIVERY_PERIOD_MS = 14 * DAY_MS
 """Goods count as delivered this long after the first shipment, since few buyers confirm receipt."""
 ACCRUAL_DELAYS_MS: dict[OrderEventKind | None, int] = {
     OrderEventKind.CONFIRM_PAYMENT: 0,
+    OrderEventKind.PAYMENT_RECEIPT: 0,
     OrderEventKind.RECEIVE: 0,
     OrderEventKind.COMPLETE: 0,
     OrderEventKind.SHIPMENT: DELIVERY_PERIOD_MS,
@@ -79,13 +80,14 @@ def derive_order_sales(
     sales: list[RecognizedSale] = []
     seller = get_party_member_id(order.seller)
     buyer = get_party_member_id(order.buyer)
+    is_on_statement = order.is_centrally_billed or _is_collected_by_other(order)
     previous: tuple[int, ...] = (0, 0, 0, 0, 0)
     for checkpoint in _iter_checkpoints(order, now_ms):
         amounts = _compute_amounts(checkpoint, fee_at)
         changes = [amount - before for amount, before in zip(amounts, previous, strict=True)]
         if any(changes):
             id_fields = [thread_id, len(sales), seller, buyer, checkpoint.at_ms, order.currency, *changes[:2]]
-            sale_id = _compute_sale_id([*id_fields, changes[2]] if order.is_centrally_billed else id_fields)
+            sale_id = _compute_sale_id([*id_fields, changes[2]] if is_on_statement else id_fields)
             year = sales[0].first_year if sales else to_month(checkpoint.at_ms) // 100
             head = sale_id, seller, buyer, is_guest_party(order.buyer), checkpoint.at_ms, order.currency
             net, fee, billed, share_fee, goods_fee = changes
@@ -213,6 +215,8 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
     is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
     billed_minor = order.balance_due_minor if is_billed else 0
+    if _is_collected_by_other(order):
+        billed_minor = order.collected_minor - order.remitted_minor
     # The supplier owes the fee on the bulk order.
     if group_buys.is_group_buy_share(order) and not is_guest_party(order.buyer):
         lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
@@ -220,6 +224,10 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
         return net_minor, 0, billed_minor, share_minor, 0
     fee_minor = compute_fee(net_minor, max(quoted_bp, fee_at(quoted_ms)))
     return net_minor, fee_minor, billed_minor, 0, fee_minor if group_buys.is_group_buy_purchase(order) else 0
+
+
+def _is_collected_by_other(order: OrderState) -> bool:
+    return order.is_collected and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
 
 
 def _compute_sale_id(id_fields: list[Any]) -> bytes:

@@ -130,6 +130,7 @@ PAYMENT_METHOD = open_map(
         "account": ACCOUNT,
         "due_days": integer(0, 365),
         "monthly_invoice": boolean,
+        "collected": boolean,
         "on_account": boolean,
         "text": text_field(1, 500),
         "url": URL,
@@ -172,6 +173,16 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "for_group_buy": SKU,
             "guest": boolean,
             "named_taxes": boolean,
+            "joint_payment": open_map(
+                {
+                    "subject": binary(16, 16),
+                    "currency": check_currency,
+                    "in_advance": boolean,
+                    "method": text_field(1, 120),
+                    "order_count": integer(1, 1000),
+                },
+                {"due_days": integer(0, 365)},
+            ),
             "exemption": tuple_of(text_field(2, 6), text_field(0, 100), SHORT_TEXT),
             "language": text_field(2, 35),
             "legal": LEGAL,
@@ -283,6 +294,12 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
     "confirm_payment": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
     "refund": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
+    "payment_receipt": (
+        {"paid_ms": MS, "total_minor": MINOR},
+        {"transactions": array_of(0, 50, tuple_of(AMOUNT, MS, text_field(0, 100), text_field(0, 255)))},
+    ),
+    "confirm_remittance": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),
+    "confirm_repayment": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),
     "request_payment_link": ({}, {}),
     "update_pickups": ({"pickups": array_of(1, 10, PICKUP)}, {}),
     "payment_link": ({"amount_minor": MINOR, "payment_id": PAYMENT_ID, "until_ms": MS, "url": URL}, {}),
@@ -317,6 +334,9 @@ TRANSITIONS = {
     "buyer report_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
     "seller confirm_payment": (STARTED_STATES, ""),
     "seller refund": (STARTED_STATES, ""),
+    "buyer payment_receipt": (f"ordered {ACCEPTED_STATES} canceled", ""),
+    "seller confirm_remittance": (f"{ACCEPTED_STATES} canceled", ""),
+    "buyer confirm_repayment": (f"{ACCEPTED_STATES} canceled", ""),
     "buyer update_pickups": ("ordered accepted shipped", ""),
     "buyer request_payment_link": (f"ordered {ACCEPTED_STATES}", ""),
     "seller payment_link": (STARTED_STATES, ""),
@@ -453,6 +473,8 @@ def grand_total(rows: list[list[Any]]) -> int:
 def new_order() -> Order:
     zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
     return {
+        **dict.fromkeys(("is_guest", "is_joint", "is_licensed"), False),
+        **dict.fromkeys(("receipt", "acknowledged", "remitted"), 0),
         "status": "new",
         "quote": None,
         "lines": [],
@@ -539,7 +561,7 @@ def map_lines(order: Order, rule: Callable[[dict[str, Any]], Fraction]) -> list[
 
 
 def do_request_quote(order: Order, body: dict[str, Any], _: bytes) -> None:
-    pass
+    order["is_joint"] = "joint_payment" in body
 
 
 def check_deposits(lines: list[dict[str, Any]]) -> None:
@@ -562,6 +584,7 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
     check_deposits(body["lines"])
+    order.update(is_licensed=False, receipt=0)
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
@@ -584,6 +607,8 @@ def do_place_order(order: Order, body: dict[str, Any], _: bytes) -> None:
         require(in_person or offered[body["payment_method"]]["kind"] != "pickup", "out_of_range")
     order["shipping_method"] = shipping_method
     add_to_counter(order, "ordered", [Fraction(item["quoted"]["quantity"]) for item in order["lines"]])
+    if "payment_method" in body:
+        order["is_licensed"] = order["quote"]["payment_methods"][body["payment_method"]].get("collected", False)
 
 
 def do_accept(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -800,6 +825,8 @@ def add_transaction(order: Order, name: str, body: dict[str, Any]) -> None:
     currency = body.get("currency")
     if currency in (None, order["quote"]["currency"]):
         add_payment(order, name, body)
+        if body.get("payment_id", "").startswith("receipt:"):
+            order["acknowledged"] += body["amount_minor"] if name == "paid" else -body["amount_minor"]
         return
     change = body["amount_minor"] if name == "paid" else -body["amount_minor"]
     order["foreign"][currency] = order["foreign"].get(currency, 0) + change
@@ -812,6 +839,28 @@ def do_confirm_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 def do_refund(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_transaction(order, "refunded", body)
+
+
+def collected(order: Order) -> int:
+    return int(order["receipt"]) if "number" in order else 0
+
+
+def do_payment_receipt(order: Order, body: dict[str, Any], _: bytes) -> None:
+    require(order["is_guest"] and order["is_joint"] and order["is_licensed"], "invalid_transition")
+    limit = max(grand_total(order_totals(order)), collected(order))
+    bounds = order["receipt"], max(0, min(amount_owed(order) + order["acknowledged"], limit))
+    require(min(bounds) <= body["total_minor"] <= max(bounds), "limit_exceeded")
+    order["receipt"] = body["total_minor"]
+
+
+def do_confirm_remittance(order: Order, body: dict[str, Any], _: bytes) -> None:
+    order["remitted"] += body["amount_minor"]
+    require(order["remitted"] <= collected(order), "limit_exceeded")
+
+
+def do_confirm_repayment(order: Order, body: dict[str, Any], _: bytes) -> None:
+    order["remitted"] -= body["amount_minor"]
+    require(order["remitted"] >= 0, "limit_exceeded")
 
 
 def do_dispute(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -877,6 +926,7 @@ def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None
     reasons = list[str | None]()
     require(len(messages[0]["to"]) == 1, "not_a_party")
     buyer = messages[0]["author"]
+    order["is_guest"] = buyer[20] != 0
     parties = {messages[0]["author"], *messages[0]["to"]}
     for message in messages:
         try:

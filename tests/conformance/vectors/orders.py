@@ -15,6 +15,7 @@ from coopnode.protocol.orders.models import compute_quote_total
 from tests.conformance.vectors import builders
 from tests.conformance.vectors.builders import NOW_MS, Vector, get_object_id, make_vector
 from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, make_message
+from tests.protocol.orders.sample_events import COLLECTED, JOINT_PAYMENT
 
 FLOUR = {"sku": "FLOUR", "title": "Flour 1 kg", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
 SOAP = {"sku": "SOAP", "title": "Soap", "quantity": 2, "unit_price_minor": 399, "tax_bp": 1900, "tax_included": False}
@@ -36,10 +37,11 @@ class OrderThread:
 
     messages: tuple[bytes, ...] = ()
     authors: tuple[bytes, ...] = ()
+    buyer: bytes = ANNA
 
     def append_event(self, author: bytes, event: str | None, fields: dict[str, Any]) -> OrderThread:
         body = fields if event is None else {"event": event, **fields}
-        by, other = ("anna key 0", BERT) if author == ANNA else ("bert key 0", ANNA)
+        by, other = ("anna key 0", BERT) if author == self.buyer else ("bert key 0", self.buyer)
         number = self.authors.count(author)
         read = [self.authors.count(other)]
         data = make_message(by, author=author, to=[other], number=number, read=read, body=body)
@@ -49,10 +51,10 @@ class OrderThread:
         while builders.SHARED.get(name, data.hex()) != data.hex():
             name += "'"
         builders.share_value(name, data.hex())
-        return OrderThread((*self.messages, data), (*self.authors, author))
+        return OrderThread((*self.messages, data), (*self.authors, author), self.buyer)
 
     def from_buyer(self, event: str | None, /, **fields: Any) -> OrderThread:
-        return self.append_event(ANNA, event, fields)
+        return self.append_event(self.buyer, event, fields)
 
     def from_seller(self, event: str | None, /, **fields: Any) -> OrderThread:
         return self.append_event(BERT, event, fields)
@@ -83,6 +85,44 @@ def make_accepted(**changes: Any) -> OrderThread:
 
 def make_shipped() -> OrderThread:
     return make_accepted().from_seller("shipment", shipment=1, status="shipped")
+
+
+def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
+    """Return cases as below, in which Anna collects for a guest (collecting.md). Without the soap, 20.90 is due."""
+
+    def place(buyer: bytes) -> OrderThread:
+        thread = OrderThread(buyer=buyer).from_buyer("request_quote", items=[["FLOUR", 6]], joint_payment=JOINT_PAYMENT)
+        thread = thread.from_seller("quote", **QUOTE, payment_methods=[COLLECTED])
+        return thread.from_buyer(
+            "place_order", quote=thread.last_id, shipping_method=0, payment_method=0, total_minor=TOTAL
+        )
+
+    def receipt(thread: OrderThread, total_minor: int) -> OrderThread:
+        return thread.from_buyer("payment_receipt", total_minor=total_minor, paid_ms=NOW_MS)
+
+    def remit(thread: OrderThread, amount_minor: int) -> OrderThread:
+        return thread.from_seller("confirm_remittance", amount_minor=amount_minor, paid_ms=NOW_MS)
+
+    def repay(thread: OrderThread, amount_minor: int) -> OrderThread:
+        return thread.from_buyer("confirm_repayment", amount_minor=amount_minor, paid_ms=NOW_MS)
+
+    placed = place(ANNA[:20] + b"\x01")
+    paid = receipt(placed, TOTAL).from_seller("accept", number="2027-00001")
+    paid = paid.from_seller("confirm_payment", amount_minor=TOTAL, payment_id="receipt:1")
+    reduced = paid.from_seller("cancel", lines=[[1, 2]])
+    refunded = reduced.from_seller("refund", amount_minor=950)
+    return [
+        ("collected", "and acknowledged", paid, "ok"),
+        ("receipt without a license", "an ordinary order", receipt(make_accepted(), 1), "invalid_transition"),
+        ("receipt of a member", "only a guest has a collector", receipt(place(ANNA), 1), "invalid_transition"),
+        ("receipt above the total", "by a cent", receipt(placed, TOTAL + 1), "limit_exceeded"),
+        ("receipt taken back", "the order needs the money", receipt(paid, TOTAL - 1), "limit_exceeded"),
+        ("refund by the collector", "of canceled goods", receipt(reduced, 2_090), "ok"),
+        ("second refund by the collector", "the seller has paid it", receipt(refunded, 2_090), "limit_exceeded"),
+        ("remitted and repaid", "each signs what they got", repay(remit(paid, TOTAL), 950), "ok"),
+        ("remittance too high", "by a cent", remit(paid, TOTAL + 1), "limit_exceeded"),
+        ("repayment too high", "nothing was remitted", repay(paid, 1), "limit_exceeded"),
+    ]
 
 
 def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
@@ -273,7 +313,7 @@ def build_order_vectors() -> list[Vector]:
         make_ordered().from_buyer("place_order").from_seller("accept", number="1"),
     )
 
-    for case in list_amendment_cases():
+    for case in list_amendment_cases() + list_collecting_cases():
         add_case(*case)
 
     def add_rejected(name: str, description: str, expect: str, thread: OrderThread) -> None:

@@ -8,6 +8,8 @@ from coopnode.protocol.orders.events import OrderEventKind
 
 LINES = [[0, 2]]
 LINE = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250}
+JOINT_PAYMENT = {"subject": bytes(16), "currency": "EUR", "in_advance": True, "method": "card", "order_count": 2}
+COLLECTED = {"name": "joint:card", "kind": "transfer", "collected": True}
 REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.REQUEST_QUOTE: {"items": [["flour", 6]]},
     OrderEventKind.PLACE_ORDER: {"quote": bytes(32), "shipping_method": 0, "total_minor": 1_500},
@@ -34,6 +36,9 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.CREDIT_NOTE: {"number": "G1", "invoice": "R1", "issued_ms": 1},
     OrderEventKind.REFUND: {"amount_minor": 1},
     OrderEventKind.CONFIRM_PAYMENT: {"amount_minor": 1},
+    OrderEventKind.PAYMENT_RECEIPT: {"paid_ms": 1, "total_minor": 1},
+    OrderEventKind.CONFIRM_REMITTANCE: {"amount_minor": 1, "paid_ms": 1},
+    OrderEventKind.CONFIRM_REPAYMENT: {"amount_minor": 1, "paid_ms": 1},
     OrderEventKind.REQUEST_PAYMENT_LINK: {},
     OrderEventKind.UPDATE_PICKUPS: {"pickups": [{"member": bytes(20), "number": "7", "status": "ready"}]},
     OrderEventKind.PAYMENT_LINK: {"amount_minor": 1, "payment_id": "cs_1", "until_ms": 1, "url": "https://pay.example"},

@@ -13,7 +13,7 @@ from coopnode.protocol.orders.events import EVENT_SCHEMAS, OrderEventKind
 from tests.conformance import spec
 from tests.conformance.reference import RejectionError, orders
 from tests.protocol.builders import raises_rejection
-from tests.protocol.orders.sample_events import LINE, LINES, REQUIRED_FIELDS
+from tests.protocol.orders.sample_events import JOINT_PAYMENT, LINE, LINES, REQUIRED_FIELDS
 
 pytestmark = pytest.mark.quick
 
@@ -75,6 +75,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "entered_by_seller": True,
         "legal": [["terms", "de", bytes(32)]],
         "guest": True,
+        "joint_payment": JOINT_PAYMENT | {"due_days": 7},
         "named_taxes": True,
         "exemption": ["CA-BC", "PST", "R-1"],
         "language": "de",
@@ -138,6 +139,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
                 "name": "30 days",
                 "kind": "invoice",
                 "account": {"name": "Mill", "iban": "DE02120300000000202051"},
+                "collected": True,
                 "due_days": 30,
                 "text": "Thank you",
                 "url": "https://pay.example",
@@ -203,6 +205,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
     OrderEventKind.PAYMENT_REMINDER: {"text": "Hello"},
+    OrderEventKind.PAYMENT_RECEIPT: {"transactions": [[1, 1, "cash", "tx1"]]},
     OrderEventKind.CORRECT_CUSTOMER: {},
     OrderEventKind.REPORT_PAYMENT: {"method": "cash"},
     **{

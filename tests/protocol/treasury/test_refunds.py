@@ -23,7 +23,7 @@ from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
 from coopnode.protocol.treasury.statements import MemberStatement, build_statements
 from tests.protocol.builders import FAST_SETTINGS
-from tests.protocol.order_harness import BUYER, START_MS, OrderHarness
+from tests.protocol.order_harness import BUYER, START_MS, OrderHarness, place_collected_order
 from tests.support.reconciliation import book_fees
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
@@ -45,7 +45,7 @@ class Order:
     return_years: tuple[int, ...] = ()
     """For each returned piece, the years since the previous event."""
     mark: str = ""
-    """A request field that marks a share or the bulk order of a group buy."""
+    """A request field that marks a share or the bulk order of a group buy, or a collected order."""
     keeper: bytes = b""
     """Who earns a commission on it, if anyone."""
 
@@ -72,12 +72,21 @@ def list_sales(order: OrderState, now_ms: int = 0) -> list[RecognizedSale]:
 
 @cache
 def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mark: str) -> list[RecognizedSale]:
-    harness = place_referred_order(price_minor, mark)
+    if mark == "joint_payment":
+        harness = place_collected_order(price_minor)
+        assert harness.send(OrderSide.BUYER, "payment_receipt", total_minor=2 * price_minor, paid_ms=0) is None
+        harness.send(OrderSide.SELLER, "confirm_remittance", amount_minor=price_minor // 2, paid_ms=0)
+        harness.send(OrderSide.SELLER, "shipment", shipment=1, status="ready")
+    else:
+        harness = place_referred_order(price_minor, mark)
     harness.send(OrderSide.SELLER, "complete")
     years = [year] * len(harness.messages)
     for delay in return_years:
         assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]]) is None
         years.append(min(2, years[-1] + delay))
+        if mark == "joint_payment":
+            harness.send(OrderSide.BUYER, "payment_receipt", total_minor=harness.order.total.total_minor, paid_ms=0)
+            years.append(years[-1])
     messages = [
         structs.replace(message, sent_at_ms=message.sent_at_ms + offset * 366 * DAY_MS)
         for message, offset in zip(harness.messages, years, strict=True)
@@ -166,7 +175,9 @@ def make_orders(members: Sequence[bytes], *, is_invented: bool) -> st.SearchStra
         st.integers(0, 2),
         st.booleans(),
         st.sampled_from([(), (0,), (1,), (1, 1), (2, 0)] if is_invented else [()]),
-        st.sampled_from(["", "", "group_buy", "for_group_buy"] if is_invented else [""]),
+        st.sampled_from(
+            ["", "", "group_buy", "for_group_buy", "joint_payment"] if is_invented else ["", "joint_payment"]
+        ),
         st.sampled_from([b"", *members]),
     )
     return st.lists(order, min_size=1, max_size=5)
