@@ -20,7 +20,7 @@ from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.shop.orders.customer_accounts import get_accounts
-from coopnode.shop.orders.operations import find_order
+from coopnode.shop.orders.operations import find_receivable
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import status, write_offs
 from coopnode.shop.payments.recording import load_sale
@@ -101,7 +101,7 @@ class InvoiceIndex:
                     raise InvalidInputError("'{text}' fits several orders. Use an ID: {ids}.", text=number, ids=ids)
                 documents += named
             else:
-                thread_id = find_order(self._tx, number, OrderSide.SELLER).thread_id
+                thread_id = find_receivable(self._tx, number).thread_id
                 owed[thread_id] = status.get_amount_due_minor(
                     load_sale(self._mailbox.tx, self._mailbox.context, thread_id)
                 )

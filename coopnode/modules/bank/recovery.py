@@ -27,11 +27,10 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury.bills import FEE
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.orders.tables.orders import RECEIVABLE_SIDES, OrderFilter, OrderTable
 from coopnode.shop.payments.recording import PaymentOutcome
 from coopnode.shop.payments.status import iter_events
 from coopnode.shop.treasury import reports
@@ -164,7 +163,8 @@ def _format_day(time_ms: int) -> str:
 
 def _iter_payments(tx: Transaction, context: NodeContext, first_day: str) -> Iterator[_Payment]:
     duplicate = PaymentOutcome.DUPLICATE.value
-    for sale in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
+    sales = (row for side in RECEIVABLE_SIDES for row in tx.table(OrderTable).search(OrderFilter(side), 2**31 - 1))
+    for sale in sales:
         is_recent = _count_days(_format_day(sale.updated_at_ms), first_day) <= MAX_DATE_SHIFT_DAYS
         if is_recent and (order := reduce_thread(load_thread(tx, sale.thread_id))):
             events = iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)

@@ -40,6 +40,7 @@ class AllocationView(Struct):
     outcome: str
     """A `PaymentOutcome`, "reversed", "refunded", "prepaid" or "settled"."""
     description: Message
+    is_joint_payment: bool = False
 
 
 class OrderSuggestion(Struct):
@@ -50,6 +51,7 @@ class OrderSuggestion(Struct):
     customer: str
     balance_due: PriceSchema
     evidence: list[Message]
+    is_joint_payment: bool = False
 
 
 class BankTransactionView(Struct):

@@ -17,7 +17,7 @@ from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.operations import send_order_event
 from coopnode.shop.payments.recording import load_sale
-from coopnode.shop.payments.status import get_amount_due_minor
+from coopnode.shop.payments.status import get_amount_due_minor, is_joint_payment
 
 MAX_SHORTFALL_PERCENT = 10
 
@@ -38,6 +38,7 @@ def plan_discounts(
         # A discount would replace a proposed change, and would spread to goods that are not invoiced yet.
         if (
             order.currency != row.currency
+            or is_joint_payment(order)
             or order.pending_amendment
             or get_amount_due_minor(order) != order.balance_due_minor
         ):

@@ -20,9 +20,8 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, RECEIVABLE_SIDES, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import status, write_offs
 from coopnode.shop.payments.recording import PaymentOutcome
 
@@ -121,10 +120,7 @@ class TransactionViewBuilder:
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
         """Return the orders that a transaction names, or else the unpaid ones that fit it best."""
         tx = self._mailbox.tx
-        named = [
-            tx.table(OrderTable).get(thread_id, OrderSide.SELLER)
-            for thread_id in service.find_sales(tx, row.remittance)
-        ]
+        named = [tx.table(OrderTable).get_receivable(thread_id) for thread_id in service.find_sales(tx, row.remittance)]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
         text = normalize_text(row.remittance)
@@ -146,8 +142,9 @@ class TransactionViewBuilder:
 
     @cached_property
     def _unpaid(self) -> list[_Candidate]:
-        unpaid = OrderFilter(OrderSide.SELLER.value, payment_statuses=write_offs.CLAIMED_STATUSES)
-        return [self._load(row) for row in self._mailbox.tx.table(OrderTable).search(unpaid, MAX_CANDIDATES)]
+        table = self._mailbox.tx.table(OrderTable)
+        unpaid = (OrderFilter(side, payment_statuses=write_offs.CLAIMED_STATUSES) for side in RECEIVABLE_SIDES)
+        return [self._load(row) for order_filter in unpaid for row in table.search(order_filter, MAX_CANDIDATES)]
 
     def _load(self, row: OrderRow) -> _Candidate:
         order = reduce_thread(load_thread(self._mailbox.tx, row.thread_id))
@@ -166,7 +163,7 @@ class TransactionViewBuilder:
 
 def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, currency: str) -> AllocationView:
     """Return an allocation with what it did to its order at the time."""
-    order = tx.table(OrderTable).get(allocation.thread_id, OrderSide.SELLER)
+    order = tx.table(OrderTable).get_receivable(allocation.thread_id)
     order_id = allocation.thread_id.hex()
     if allocation.outcome == service.BILLED:
         number = allocation.thread_id.decode()
@@ -178,6 +175,7 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
         PriceSchema.from_minor(allocation.amount_minor, currency),
         allocation.outcome,
         _OUTCOMES[allocation.outcome],
+        is_joint_payment=order is not None and order.side == COLLECTOR_SIDE,
     )
 
 
@@ -185,4 +183,6 @@ def _build_suggestion(candidate: _Candidate, evidence: list[Message]) -> OrderSu
     row = candidate.row
     order_id = candidate.row.thread_id.hex()
     balance = PriceSchema.from_minor(candidate.balance_minor, row.currency)
-    return OrderSuggestion(order_id, row.number or order_id[:8], candidate.customer, balance, evidence)
+    return OrderSuggestion(
+        order_id, row.number or order_id[:8], candidate.customer, balance, evidence, row.side == COLLECTOR_SIDE
+    )

@@ -117,7 +117,7 @@ def build_tables(
         "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, _COST, _INPUT_TAX),
         "pending_input_tax": _sum_postponed_tax(booked),
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
-        "payments": _sum_payments(entry for entry in booked if entry.is_sale and entry.paid_minor),
+        "payments": _sum_payments(filter(_is_buyers_payment, booked)),
         **_build_open_items(entries, get_party),
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
@@ -241,6 +241,10 @@ def _classify_sale(sale: LedgerEntry, tax: BookedTax) -> str:
         return "taxable"
     # Only under a VAT do the two differ: a zero-rated sale keeps the right to deduct input tax.
     return "zero_rated" if sale.tax_category in ("Z", "K") and is_value_added(tax) else "exempt"
+
+
+def _is_buyers_payment(entry: LedgerEntry) -> bool:
+    return bool(entry.paid_minor) and (entry.is_sale or entry.party_account is Account.COLLECTED)
 
 
 def _sum_payments(payments: Iterable[LedgerEntry]) -> ReportTable:

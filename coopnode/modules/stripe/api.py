@@ -15,7 +15,6 @@ from coopnode.modules.stripe import service
 from coopnode.node.server.request_bodies import read_body
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.tables.orders import OrderTable
 
 
@@ -35,7 +34,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)
 
         def request_check(tx: Transaction) -> None:
-            if tx.table(OrderTable).get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
+            if tx.table(OrderTable).get_receivable(bytes.fromhex(order_id)) is not None:
                 service.request_check(tx, node.context, bytes.fromhex(order_id))
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops

@@ -158,6 +158,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
     from coopnode.shop.payments.views import (
         build_payment_view,
+        describe_collecting,
         get_check_instructions,
         list_signed_accounts,
         list_signed_urls,
@@ -186,7 +187,11 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     details = [*(f"{account.name}, {AccountNumbers.of(account).to_text()}" for account in accounts), *urls]
     if instructions := get_check_instructions(build_payment_view(order, 0)):
         details.append(instructions)
-    if details:
+    if collecting := describe_collecting(order, seller[:12], buyer[:12]):
+        text += f" {collecting}"
+    if order.is_collected:
+        text += " The record of the joint payment shows where to pay."
+    elif details:
         text += f" Pay only to what the seller signed: {'; '.join(details)}."
         text += f" Payment reference: {reference}." if reference else ""
     else:

@@ -109,10 +109,18 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 tx, node.context, node.open_catalog(tx), access_token, guests_only=True
             )
 
+        views = await node.read(build)
         # Keep only the fields in the API schema; the web pages use more.
-        orders = msgspec.convert(await node.read(build), tuple[BuyerOrderSchema, ...], from_attributes=True)
+        orders = msgspec.convert(views, tuple[BuyerOrderSchema, ...], from_attributes=True)
         status_url = f"{catalog.get_site_url(node)}/order/{access_token}"
-        return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
+        return no_store_json_response(
+            CheckoutResponse(
+                access_token=access_token,
+                status_url=status_url,
+                orders=orders,
+                joint_payment=cart_checkout.get_joint_payment(views),
+            )
+        )
 
     yield from bind_operation(CART_ESTIMATE, estimate_cart)
     yield from bind_operation(CHECKOUT, place_orders)

@@ -27,11 +27,13 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.protocol.messaging.messages import make_thread_id
+from coopnode.protocol.messaging.messages import get_party_member_id, make_thread_id
+from coopnode.protocol.orders.bodies import JointPaymentTerms
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -51,8 +53,10 @@ from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
+from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.methods import list_announced_methods
-from coopnode.shop.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
+from coopnode.shop.payments.schemas import JointPaymentSchema
+from coopnode.shop.payments.status import JOINT_PREFIX, PREPAID_KINDS, get_link_request, get_payment_kind
 
 ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
@@ -93,6 +97,11 @@ class SellerOrderDraft:
 
     discount_key: bytes = b""
     note: str = ""
+
+    @property
+    def is_paid_jointly(self) -> bool:
+        """Whether the buyer wants to pay this site instead of the seller."""
+        return self.payment_method.startswith(JOINT_PREFIX)
 
     @classmethod
     def from_offer(cls, seller: bytes, offer: SellerOffer, max_total_minor: int) -> SellerOrderDraft:
@@ -197,11 +206,12 @@ def check_out(
             tx.table(EmailSubscriptionTable).add(*subscription, EmailConsent.WITHDRAWN)
     is_guest = seat == buyer_automation.GUEST_SEAT
     is_emailed = is_guest and order_notifications.can_email(tx, context, customer.get("email", ""), verified_email)
+    joint_terms = _build_joint_terms(tx, context, checkout_id, drafts, is_guest=is_guest)
     counts = Counter[bytes]()
     for draft in drafts:
         counts[draft.seller] += 1
         require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
-        request_fields = {**destination, **_build_request_fields(tx, draft)}
+        request_fields = {**destination, **_build_request_fields(tx, draft, joint_terms)}
         if is_guest and draft.seller != context.member_id:
             request_fields["emails_buyer"] = is_emailed
             request_fields["email_by_seller"] = not context.config.smtp_server
@@ -230,8 +240,29 @@ def check_out(
     return True
 
 
-def _build_request_fields(tx: Transaction, draft: SellerOrderDraft) -> dict[str, object]:
+@Hook
+def start_joint_payment(
+    tx: Transaction, context: NodeContext, checkout_id: bytes, drafts: Sequence[SellerOrderDraft]
+) -> JointPaymentTerms | None:
+    """Return the terms on which this site collects for all of these orders, or None if it cannot."""
+
+
+def _build_joint_terms(
+    tx: Transaction, context: NodeContext, checkout_id: bytes, drafts: Sequence[SellerOrderDraft], *, is_guest: bool
+) -> JointPaymentTerms | None:
+    chosen = [draft for draft in drafts if draft.is_paid_jointly]
+    if not chosen:
+        return None
+    if is_guest and (terms := start_joint_payment.run_until_result(tx, context, checkout_id, chosen)):
+        return terms
+    raise InvalidInputError("These orders cannot be paid together in this way. Choose how to pay again.")
+
+
+def _build_request_fields(
+    tx: Transaction, draft: SellerOrderDraft, joint_terms: JointPaymentTerms | None
+) -> dict[str, object]:
     fields = {
+        "joint_payment": draft.is_paid_jointly and joint_terms,
         "stops": [list(stop) for stop in draft.stops],
         "offer": draft.offer_id,
         "delivery_date": draft.delivery_date,
@@ -299,6 +330,33 @@ def build_checkout_views(
     return views
 
 
+def get_joint_payment(orders: Sequence[OrderView]) -> JointPaymentSchema | None:
+    """Return the joint payment of a checkout's orders, if they have one."""
+    return next((order.joint_payment for order in orders if order.joint_payment), None)
+
+
+def load_payables(
+    tx: Transaction, context: NodeContext, access_token: str, *, guests_only: bool = False
+) -> dict[bytes, OrderState]:
+    """Return a checkout's orders and its joint payment, by ID. Raises NotFoundError."""
+    payables = {}
+    for row in list_checkout_orders(tx, context, access_token, guests_only=guests_only):
+        payables[row.thread_id] = order_operations.load_order(tx, row.thread_id)
+        if payment := find_joint_payment(tx, context, payables[row.thread_id]):
+            payables[payment.history[0].message.thread_id] = payment
+    return payables
+
+
+def get_payable_id(
+    tx: Transaction, context: NodeContext, access_token: str, text: str, *, guests_only: bool = False
+) -> bytes:
+    """Parse the ID of one of a checkout's orders or of its joint payment. Raises NotFoundError."""
+    for thread_id in load_payables(tx, context, access_token, guests_only=guests_only):
+        if thread_id.hex() == text:
+            return thread_id
+    raise NotFoundError("Order not found.")
+
+
 def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> StorefrontReferral | None:
     """Return the first storefront through which any order of a checkout came. Raises NotFoundError."""
     for row in list_checkout_orders(tx, context, access_token):
@@ -310,12 +368,10 @@ def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> S
 
 def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether the buyer has chosen to pay any order of a checkout in advance. Raises NotFoundError."""
-    for row in list_checkout_orders(tx, context, access_token):
-        kinds: list[str | None] = [get_payment_kind(order_operations.load_order(tx, row.thread_id))]
-        if (
-            pending := tx.table(OrderTable).get_price_limit(row.thread_id)
-        ) is not None:  # the seller may not have quoted yet
-            announced = list_announced_methods(SellerTerms(tx, context, row.member_id))
+    for thread_id, order in load_payables(tx, context, access_token).items():
+        kinds: list[str | None] = [get_payment_kind(order)]
+        if pending := tx.table(OrderTable).get_price_limit(thread_id):  # the seller may not have quoted yet
+            announced = list_announced_methods(SellerTerms(tx, context, get_party_member_id(order.seller)))
             kinds += [method.kind for method in announced if method.name == pending.payment_method]
         if not PREPAID_KINDS.isdisjoint(kinds):
             return True
@@ -324,8 +380,7 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
 
 def is_link_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether any order of a checkout awaits a payment link. Raises NotFoundError."""
-    rows = list_checkout_orders(tx, context, access_token)
-    return any(get_link_request(order_operations.load_order(tx, row.thread_id)) for row in rows)
+    return any(map(get_link_request, load_payables(tx, context, access_token).values()))
 
 
 def submit_buyer_event(
@@ -344,8 +399,13 @@ def submit_buyer_event(
     To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
     unseen. For a company, what can raise the price needs a signed-in *user_id* who may accept it. Raises NodeError.
     """
-    row = get_checkout_order(tx, context, access_token, thread_id, guests_only=guests_only)
     mailbox = MessageBox(tx, context)
+    if kind is OrderEventKind.REQUEST_PAYMENT_LINK:
+        payable_id = get_payable_id(tx, context, access_token, thread_id, guests_only=guests_only)
+        _check_turn(order_operations.load_order(tx, payable_id))
+        order_operations.send_order_event(mailbox, payable_id, OrderSide.BUYER, kind, fields)
+        return
+    row = get_checkout_order(tx, context, access_token, thread_id, guests_only=guests_only)
     if kind in COMMITTING_EVENTS and (purchase := guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id)):
         if user_id is None:
             raise InvalidInputError("This is a company's order. Sign in to the company account to accept the change.")

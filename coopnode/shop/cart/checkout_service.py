@@ -85,7 +85,12 @@ class CheckoutService:
         totals = Counter(estimate.sum_by_currency(parts))
         if route is not None and cart.consolidate:
             totals[route.delivery.cost.currency] += route.delivery.cost.minor
+        joint_payment = None
+        if catalog.customer_id != self._node.context.member_id:
+            delivery = route.delivery if route is not None and cart.consolidate else None
+            joint_payment = estimate.offer_joint_payment.run_until_result(tx, self._node.context, parts, delivery)
         return CartEstimateResponse(
+            joint_payment=joint_payment,
             seller_carts=tuple(estimate.build_seller_cart(part, catalog) for part in parts),
             consolidated_delivery=None if route is None else route.delivery,
             totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),

@@ -46,7 +46,7 @@ from coopnode.shop.orders import addresses, customer_accounts, quotes, reservati
 from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.views import build_optional_price, build_shipping_option, build_taxes
 from coopnode.shop.payments import methods as payment_methods
-from coopnode.shop.payments.schemas import PaymentOptionSchema
+from coopnode.shop.payments.schemas import JointPaymentOfferSchema, PaymentOptionSchema
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.taxes.decision import follows_eu_rules
@@ -382,3 +382,13 @@ def consolidate_cart(
     locations: MemberLocations,
 ) -> ConsolidatedCart | None:
     """Return the best way to deliver several sellers' parts of a cart together, if there is one."""
+
+
+@Hook
+def offer_joint_payment(
+    tx: Transaction,
+    context: NodeContext,
+    estimates: Sequence[SellerEstimate],
+    delivery: ConsolidatedDeliverySchema | None,
+) -> JointPaymentOfferSchema | None:
+    """Return how a guest can pay this site once for several parts of a cart and their chosen *delivery*."""

@@ -24,7 +24,12 @@ from coopnode.shop.orders.schemas import (
     TaxSchema,
     WeightTolerance,
 )
-from coopnode.shop.payments.schemas import PaymentMethodName, PaymentOptionSchema
+from coopnode.shop.payments.schemas import (
+    JointPaymentOfferSchema,
+    JointPaymentSchema,
+    PaymentMethodName,
+    PaymentOptionSchema,
+)
 from coopnode.shop.shipping.schemas import ShippingMethodName, ShippingOptionSchema
 
 
@@ -149,6 +154,9 @@ class CartEstimateResponse(ApiResponse, frozen=True, kw_only=True):
         ),
     ]
     totals: Annotated[tuple[PriceSchema, ...], describe_field("Grand totals, one per currency.")]
+    joint_payment: Annotated[
+        JointPaymentOfferSchema | None, describe_field("Null if each seller has to be paid separately.")
+    ] = None
 
 
 class MoneyInput(ApiRequest, frozen=True, kw_only=True):
@@ -252,3 +260,4 @@ class CheckoutResponse(ApiResponse, frozen=True, kw_only=True):
     access_token: str
     status_url: Annotated[str, describe_field("URL of the order status page. Anyone who has it can act as the buyer.")]
     orders: tuple[BuyerOrderSchema, ...]
+    joint_payment: JointPaymentSchema | None = None

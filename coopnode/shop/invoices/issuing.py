@@ -343,6 +343,8 @@ def _get_payment_fields(
     is_on_terms = method["kind"] in (PaymentKind.INVOICE, PaymentKind.PICKUP)
     days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
     fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
+    if order.is_collected:  # The seller's own account would invite a second payment.
+        return fields | {"text": "\n".join(filter(None, (method.get("text"), settings.note)))}
     account = signed_accounts.read_account(find_withheld_offer(tx, context, order) or method)
     identifier = identify_account(account)
     if is_suspect_account(tx, order, identifier) or is_detail_paused(tx, ACCOUNT_DETAIL, identifier):

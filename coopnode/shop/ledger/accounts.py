@@ -33,6 +33,8 @@ class Account(StrEnum):
     ADVANCES = "liabilities:advances"
     DEFERRED = "liabilities:deferred"
     PREPAID = "liabilities:prepaid"
+    COLLECTED = "liabilities:collected"
+    """Joint payments that no accepted order has taken yet, or that are due back to the buyer."""
     MEMBERS = "liabilities:members"
     CENTRAL_BILLING = "liabilities:central-billing"
     """Between the buyer's and the seller's account with the co-op. Its balance is always 0."""
@@ -80,6 +82,8 @@ METHOD_NAMES = {
     "cash": Message("Cash"),
     "transfer": Message("Bank transfer"),
     "prepaid_credit": Message("From prepaid credit (no new money)"),
+    "collector": Message("Collected by another member"),
+    "joint_payment": Message("From joint payments (no new money)"),
     "other": Message("Other"),
 }
 _CLASS_NAMES = {
@@ -104,6 +108,7 @@ _NAMES: dict[str, Message] = {
     Account.ADVANCES: Message("Advance payments"),
     Account.DEFERRED: Message("Deferred revenue"),
     Account.PREPAID: Message("Prepaid credit"),
+    Account.COLLECTED: Message("Joint payments held"),
     Account.MEMBERS: Message("Members"),
     Account.CENTRAL_BILLING: Message("Central billing"),
     Account.OUTPUT_TAX: Message("Tax payable"),

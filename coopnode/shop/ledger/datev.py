@@ -58,6 +58,7 @@ _ACCOUNTS: dict[str, tuple[int, int]] = {
     Account.PENDING_INPUT_TAX: (1548, 1434),
     Account.TAX_OFFICE: (1780, 3820),
     Account.PREPAID: (1700, 3500),
+    Account.COLLECTED: (1592, 1374),
     Account.MEMBERS: (1590, 1370),
     Account.CENTRAL_BILLING: (1792, 3630),
     Account.DEFERRED: (990, 3900),

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from coopnode.shop.ledger.accounts import DEPOSITS, Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
-from coopnode.shop.payments.status import PREPAID_CREDIT
+from coopnode.shop.payments.status import PREPAID_CREDIT, VIA_COLLECTOR, VIA_JOINT_PAYMENT
 
 TREASURY_METHOD = "treasury"
 """The payment method of the co-op's entries."""
@@ -80,6 +80,10 @@ def _post_money(entry: LedgerEntry) -> Posting:
         return Posting(Account.MEMBERS, entry.paid_minor)
     if entry.payment_method == PREPAID_CREDIT:
         return Posting(Account.SUPPLIER_CREDIT if entry.is_purchase else Account.PREPAID, entry.paid_minor)
+    if entry.payment_method == VIA_COLLECTOR and not entry.is_purchase:
+        return Posting(Account.COOP, entry.paid_minor)
+    if entry.payment_method == VIA_JOINT_PAYMENT and not entry.is_purchase:
+        return Posting(Account.COLLECTED, entry.paid_minor)
     return Posting(Account.MONEY, entry.paid_minor, (entry.payment_method,))
 
 

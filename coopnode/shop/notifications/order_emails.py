@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 
 from msgspec import Struct
 
@@ -39,6 +40,7 @@ from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
+from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.shipping.order_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
 
@@ -63,6 +65,7 @@ def build_confirmation(
     placed = format_row(_("Order date"), i18n.format_datetime(rows[0].created_at_ms))
     sections = [EmailSection(lines=[placed], button=EmailLink(_("View your order"), page_url) if page_url else None)]
     attachments: list[EmailAttachment] = []
+    sections += islice((section for order in orders for section in _iter_joint_payment(order)), 1)
     for order in orders:
         sections.append(_build_summary(order, _describe_acceptance(order), _get_seller_text(order)))
         sections += _iter_arrangements(order, shows_address=is_verified)
@@ -102,7 +105,7 @@ def build_update(
         sections.append(EmailSection(button=EmailLink(_("View order"), page_url)))
     elif page_url:
         sections.append(_build_next_step(order, notice.event_kind, page_url))
-    sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False)]
+    sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]
     return OrderEmail(title, EmailContent(title, sections))
 
 
@@ -271,13 +274,22 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
             lines += _describe_address(order.customer.shipping_address)
         if lines:
             yield EmailSection(_("Pickup") if is_pickup else _("Delivery"), lines)
-    if lines := list(_describe_payment(order)):
+    if lines := list(_describe_payment(order, order.payment)):
         yield EmailSection(_("Payment"), lines)
 
 
-def _describe_payment(order: OrderView) -> Iterator[str]:
-    payment = order.payment
-    method = order.payment.method
+def _iter_joint_payment(order: OrderView) -> Iterator[EmailSection]:
+    joint = order.joint_payment
+    if joint is None or order.side == OrderSide.SELLER or not joint.balance_due.minor:
+        return
+    lines = list(_describe_payment(order, joint.payment))
+    if joint.balance_due.minor < 0:
+        lines = [_("Refund due: {price}", price=format_money(-joint.balance_due.minor, joint.balance_due.currency))]
+    yield EmailSection(_("One payment to {name}", name=joint.member_name), lines)
+
+
+def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator[str]:
+    method = payment.method
     if method is not None:
         is_settled = payment.status in ("paid", "refund_due", "refunded")
         description = payment_views.describe_payment_method(
@@ -285,7 +297,7 @@ def _describe_payment(order: OrderView) -> Iterator[str]:
         )
         yield format_row(_("Payment method"), description)
         yield method.text
-    if payment.amount_due is None or order.side == OrderSide.SELLER:
+    if payment.amount_due is None or payment.is_collected or order.side == OrderSide.SELLER:
         return
     due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))
     yield f"{due}, {_('by {day}', day=i18n.format_date(payment.due_ms))}" if payment.due_ms else due

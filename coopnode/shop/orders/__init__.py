@@ -54,6 +54,7 @@ MANIFEST = Manifest(
     priority=-1,
     slots={
         "card_refund": "A sale with a refundable card payment, for staff with `orders:read`.",
+        "order_payment": "A sale's payment, for staff with `orders:read`.",
         "order_stops": "An order with pickup stops, for staff with `orders:read`.",
         "quote_request": "A sale that awaits a quote, for staff with `customer_prices:write`.",
         "order_referral": "An order's details, for staff with `orders:read`.",

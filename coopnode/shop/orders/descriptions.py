@@ -207,6 +207,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Payment of {amount} sent", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.CONFIRM_PAYMENT:
             return _("Payment of {amount} received", amount=_format_payment(order, body))
+        case OrderEventKind.PAYMENT_RECEIPT | OrderEventKind.CONFIRM_REMITTANCE | OrderEventKind.CONFIRM_REPAYMENT:
+            return _describe_collecting(order, event)
         case OrderEventKind.REFUND:
             return _("Refunded {amount}", amount=_format_payment(order, body))
         case OrderEventKind.COMMENT if day := get_new_day(event):
@@ -297,6 +299,16 @@ def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
         hidden_count = len(items) - _MAX_TITLES
         items[_MAX_TITLES:] = [ngettext("{number} more", "{number} more", hidden_count)]
     return ", ".join(items)
+
+
+def _describe_collecting(order: OrderState, event: OrderEvent) -> str:
+    if event.kind is OrderEventKind.PAYMENT_RECEIPT:
+        amount = _format_amount(order, event.body["total_minor"])
+        return _("Receipt from the collecting shop: {amount} paid in all", amount=amount)
+    amount = _format_amount(order, event.body["amount_minor"])
+    if event.kind is OrderEventKind.CONFIRM_REMITTANCE:
+        return _("The collecting shop has passed on {amount}", amount=amount)
+    return _("The collecting shop has got {amount} back from the seller", amount=amount)
 
 
 def _describe_amendment(order: OrderState, event: OrderEvent) -> str:

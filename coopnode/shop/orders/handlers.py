@@ -17,6 +17,7 @@ from coopnode.protocol.governance import versions
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, get_party_seat, is_guest_party
 from coopnode.protocol.orders import events, invoices
+from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -43,8 +44,8 @@ from coopnode.shop.orders.loading import reduce_thread as reduce_thread  # re-ex
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
+from coopnode.shop.payments import joint, write_offs
 from coopnode.shop.payments import status as payment_status
-from coopnode.shop.payments import write_offs
 from coopnode.shop.shipping import delivery_days
 
 log = logging.getLogger(__name__)
@@ -85,6 +86,9 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     order = reduce_thread(thread)
     if order is None:
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        return
+    if payment_status.is_joint_payment(order):
+        joint.advance_joint_payment.run_installed(tx, mailbox, thread_id)
         return
     seller = get_party_member_id(order.seller)
     buyer = get_party_member_id(order.buyer)
@@ -179,12 +183,15 @@ def _get_next_seller_action(order: OrderState) -> str:
     if order.reported_paid_minor > order.paid_minor:
         return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
-    if order.foreign_balances or (payment_status.get_balance_minor(order) < 0 and not is_negotiating):
+    has_to_refund = payment_status.get_balance_minor(order) < 0 and not order.collected_minor  # or the collector has
+    if order.foreign_balances or (has_to_refund and not is_negotiating):
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value
     if order.status is OrderStatus.ACCEPTED and not order.pending_amendment:
         is_unpaid = payment_status.is_awaiting_payment(order)
+        if is_unpaid and order.is_collected:
+            return ""
         return OrderEventKind.CONFIRM_PAYMENT if is_unpaid else OrderEventKind.SHIPMENT.value
     return OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else ""
 
@@ -298,7 +305,8 @@ def should_resend(message: DirectMessage) -> bool:
     body = message.body
     return (
         (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
-        and body.get("event") != OrderEventKind.UPDATE_PICKUPS
+        and body.get("event") not in (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.PAYMENT_RECEIPT)
+        and not str(body.get("payment_id")).startswith(RECEIPT_ID_PREFIX)
         and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
     )
 

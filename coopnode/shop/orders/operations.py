@@ -24,7 +24,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.messaging.messages import decode_direct_message
+from coopnode.protocol.messaging.messages import decode_direct_message, get_party_member_id
 from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -49,6 +49,7 @@ from coopnode.shop.orders import (
     views,
 )
 from coopnode.shop.orders import rpc_schemas as schemas
+from coopnode.shop.orders.amendments.drafts import build_refund_discount
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
@@ -58,7 +59,7 @@ from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.methods import is_suspect_account, require_known_method
 from coopnode.shop.payments.references import find_payment_references
-from coopnode.shop.payments.views import get_payee_account
+from coopnode.shop.payments.views import get_payee_account, get_payment_reference
 
 _NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000
@@ -72,10 +73,12 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
     OrderEventKind.AMEND,
     OrderEventKind.WITHDRAW,
     OrderEventKind.CORRECT_CUSTOMER,
+    *payment_status.COLLECTING_EVENTS,
 }
 """Events that a user can send as they are. The others are automatic or have an operation of their own."""
 
 
+_PAYMENT_EVENTS = (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "all": (),
     "placed": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED),
@@ -346,6 +349,15 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 
+def find_receivable(tx: Transaction, text: str) -> OrderRow:
+    """Find a sale or joint payment by its payment reference or ID, or else a sale as `find_order` does."""
+    table = tx.table(OrderTable)
+    if re.fullmatch("[0-9a-f]{32}", text) and (row := table.get_receivable(bytes.fromhex(text))):
+        return row
+    rows = [row for reference in find_payment_references(text) for row in table.list_by_payment_reference(reference)]
+    return rows[0] if len(rows) == 1 else find_order(tx, text, OrderSide.SELLER)
+
+
 def load_order(tx: Transaction, thread_id: bytes) -> OrderState:
     """Return an order's current state. Raises NotFoundError."""
     order = handlers.reduce_thread(load_thread(tx, thread_id))
@@ -409,6 +421,9 @@ def send_order_event(
         fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
     _validate_event(order, side, kind, fields)
     _check_payment_date(mailbox.context, fields)
+    if order.is_collected and kind in _PAYMENT_EVENTS and not fields.keys() & {"method", "currency"}:
+        _leave_to_collector(mailbox, order, kind, fields, keep_price=keep_price)
+        return
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
         seller_automation.check_can_accept(
             mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
@@ -446,6 +461,27 @@ def send_order_event(
             detail=event.detail,
             code=event.reason.value,
         )
+
+
+def _leave_to_collector(
+    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any], *, keep_price: bool
+) -> None:
+    """Lower a collected order's price, so that the collector pays a refund. Anything else raises InvalidInputError.
+
+    Only with a `method` does an event say that the money has gone past the collector.
+    """
+    if kind is OrderEventKind.REFUND and "amount_minor" in fields and not keep_price:
+        with sending.checking_event():
+            amendment = build_refund_discount(order, {**fields, "event": kind.value})
+        if amendment is not None:
+            recording.send_seller_event(mailbox, order, amendment)
+            return
+    raise InvalidInputError(
+        "{name} records this order's payments and refunds on the joint payment {reference}. If money went directly "
+        "between the customer and the seller, name its method.",
+        name=CatalogReader(mailbox.tx, mailbox.context).get_member_name(get_party_member_id(order.buyer)),
+        reference=get_payment_reference(order),
+    )
 
 
 def _check_reminder(tx: Transaction, order: OrderState) -> None:

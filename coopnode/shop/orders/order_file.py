@@ -81,6 +81,7 @@ def verify_order_record(coop: LocalCoopView, catalog: CatalogReader, data: bytes
         else None,
         "total": views.build_optional_price(order.total.total_minor, order.currency),
         "paid": views.build_optional_price(order.paid_minor, order.currency),
+        "collecting": payment_views.describe_collecting(order, *map(catalog.get_member_name, (seller, buyer))),
         "payment": payment_views.build_payment_view(order, 0),
         "accounts": payment_views.list_signed_accounts(order),
         "check_instructions": payment_views.get_check_instructions(payment_views.build_payment_view(order, 0)),

@@ -92,6 +92,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
             return {
                 "orders": orders,
+                "joint": checkout.get_joint_payment(orders),
                 "checkout_id": checkout_id,
                 "referral": get_referral(request, node.context)
                 or checkout.find_referral(tx, node.context, access_token),
@@ -194,7 +195,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction) -> bytes:
             return order_file.export_order_record(
-                tx, coop, checkout.get_checkout_order(tx, node.context, access_token, order).thread_id
+                tx, coop, checkout.get_payable_id(tx, node.context, access_token, order)
             )
 
         return download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
@@ -267,6 +268,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 def _is_pending(order: CheckoutOrderView) -> bool:
     """Return whether the seller's node is expected to respond shortly."""
+    if order.joint_payment and order.joint_payment.payment.link_status == "preparing":
+        return True
     return order.status in AWAITING_SELLER or order.is_waiting_for_stops or order.payment.link_status == "preparing"
 
 

@@ -22,7 +22,7 @@ from coopnode.shop.legal.schemas import LegalTextVersion
 from coopnode.shop.orders import schemas
 from coopnode.shop.orders.schemas import TaxSchema
 from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
-from coopnode.shop.payments.schemas import OrderPaymentSchema
+from coopnode.shop.payments.schemas import JointPaymentSchema, OrderPaymentSchema
 from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 REFERENCE_LENGTH = 8
@@ -269,6 +269,8 @@ class OrderView(Struct, kw_only=True):
     balance_due: PriceSchema | None
     """Negative if a refund is due."""
     payment: OrderPaymentSchema
+    joint_payment: JointPaymentSchema | None = None
+    """That of the order's checkout, on the node that collects it."""
     stripe: StripeOrderStatus | None
     """Shown only to the seller."""
     on_statement: bool

@@ -50,7 +50,7 @@ from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.shop.orders.quotes import SOLD_OUT, QuoteDraft
-from coopnode.shop.payments import details_email, providers, revocation, withheld_details
+from coopnode.shop.payments import details_email, joint, providers, revocation, withheld_details
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.status import is_entered_by_seller, is_on_account
 from coopnode.shop.shipping import delivery_days
@@ -132,7 +132,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
     elif not has_credit:
         _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
-    elif not can_hold:
+    elif not can_hold or joint.require_receipt.run_until_result(mailbox.tx, context, order):
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
     elif not is_near and not is_entered_by_seller(order):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)

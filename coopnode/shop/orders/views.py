@@ -54,7 +54,9 @@ from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
-from coopnode.shop.payments.status import get_balance_minor, is_awaiting_payment, mark_overdue
+from coopnode.shop.payments.joint import find_joint_payment
+from coopnode.shop.payments.schemas import JointPaymentSchema
+from coopnode.shop.payments.status import COLLECTING_EVENTS, get_balance_minor, is_awaiting_payment, mark_overdue
 from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
@@ -150,6 +152,7 @@ def build_order_view(
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(get_balance_minor(order), currency),
         payment=payment,
+        joint_payment=_build_joint_payment(mailbox.tx, mailbox.context, order, catalog),
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),
@@ -172,6 +175,15 @@ def build_order_view(
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
         ],
     )
+
+
+def _build_joint_payment(
+    tx: Transaction, context: NodeContext, order: OrderState, catalog: CatalogReader
+) -> JointPaymentSchema | None:
+    if (payment := find_joint_payment(tx, context, order)) is None:
+        return None
+    name = catalog.get_member_name(context.member_id)
+    return payment_views.build_joint_payment_view(payment, name, context.env.now_ms())
 
 
 def _iter_warnings(
@@ -300,7 +312,7 @@ def _load_dispute(tx: Transaction, order: OrderState) -> str:
 
 
 def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:
-    kinds = transitions.get_allowed_events(side, order.status) - {OrderEventKind.UPDATE_PICKUPS}
+    kinds = transitions.get_allowed_events(side, order.status) - {OrderEventKind.UPDATE_PICKUPS, *COLLECTING_EVENTS}
     if not withdrawals.can_withdraw(order):
         kinds -= {OrderEventKind.WITHDRAW}
     if order.pending_amendment is None:

@@ -26,11 +26,12 @@ from coopnode.shop.invoices import settings as invoice_settings
 from coopnode.shop.invoices.bank_accounts import ACCOUNT_FIELDS, AccountNumbers, identify_account
 from coopnode.shop.invoices.settings import ACCOUNT_DETAIL, get_detail_key
 from coopnode.shop.orders import handlers, loading
-from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
 from coopnode.shop.payments import methods, status, views
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 
 _UNPAID_SALES = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
+_UNPAID_CARTS = OrderFilter(COLLECTOR_SIDE, payment_statuses=status.OPEN_STATUSES)
 _QUOTES = OrderFilter(OrderSide.SELLER.value, statuses=(OrderStatus.QUOTED.value,))
 
 
@@ -100,6 +101,6 @@ def send_withheld_details(tx: Transaction, context: NodeContext) -> None:
 def _list_open_sales(tx: Transaction, is_selected: Callable[[OrderState], bool]) -> list[bytes]:
     """Return the IDs of the selected sales among those that may still be paid, quotes included."""
     orders = tx.table(OrderTable)
-    rows = (row for kind in (_UNPAID_SALES, _QUOTES) for row in orders.search(kind, orders.count(kind)))
+    rows = (row for kind in (_UNPAID_SALES, _UNPAID_CARTS, _QUOTES) for row in orders.search(kind, orders.count(kind)))
     states = {row.thread_id: loading.reduce_thread(load_thread(tx, row.thread_id)) for row in rows}
     return [thread_id for thread_id, order in states.items() if order is not None and is_selected(order)]

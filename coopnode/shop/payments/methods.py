@@ -27,7 +27,7 @@ from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import events, payments
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import bank_details, signed_accounts
 from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, identify_account
@@ -42,13 +42,14 @@ from coopnode.shop.invoices.settings import (
 from coopnode.shop.orders.automatic_texts import PAY_AT_DOOR, PAYMENT_DETAILS_WITHHELD
 from coopnode.shop.orders.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.shop.orders.sending import checking_input
-from coopnode.shop.payments import references
+from coopnode.shop.payments import joint, references
 from coopnode.shop.payments.providers import list_payment_kinds
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.shop.payments.schemas import PaymentOptionSchema
 from coopnode.shop.payments.status import (
     CHECK,
     DOOR,
+    JOINT_PREFIX,
     ON_ACCOUNT,
     PREPAID_KINDS,
     get_method_kind,
@@ -144,6 +145,8 @@ def validate_payment_method(
         currency=method.currency.upper(),
         **asdict(account),
     )
+    if method.name.startswith(JOINT_PREFIX):
+        raise InvalidInputError("Choose a name that does not start with '{text}'.", text=JOINT_PREFIX).for_field("name")
     if method.kind == CHECK:
         method = replace(method, text=method.text or _write_check_instructions(tx, context, method), account_holder="")
     if account and method.kind not in _KINDS_WITH_ACCOUNT:
@@ -300,6 +303,11 @@ def list_offer_methods(tx: Transaction) -> list[PaymentMethodSettings]:
     return [method for method in methods if method.kind != DOOR]
 
 
+def list_own_methods(tx: Transaction, context: NodeContext) -> Sequence[PaymentMethodSettings]:
+    """Return the methods that this shop's checkout offers."""
+    return _add_door_payment(load_payment_methods(tx) or DEFAULT_METHODS, SellerTerms(tx, context, context.member_id))
+
+
 def _add_door_payment(methods: Sequence[PaymentMethodSettings], terms: SellerTerms) -> Sequence[PaymentMethodSettings]:
     """Let a shop that is only paid in person take the money on its local rounds, which nobody could order otherwise."""
     if any(method.kind != PaymentKind.PICKUP for method in methods):
@@ -344,13 +352,25 @@ def build_quote_fields(
         offers[0]["due_days"] = agreed["due_days"]
     fields: QuoteBody = {"payment_reference": references.derive_payment_reference(thread_id)}
     offers = [signed_accounts.add_fallback(offer, fields["payment_reference"]) for offer in offers]
+    if "joint_payment" in (order.request or {}) and (collection := _quote_collection(tx, context, order, quote)):
+        offers = [collection, *offers][:MAX_PAYMENT_METHODS]
     if context.config.smtp_server and is_through_other_site(order):
         fields["emails_payment_details"] = True
     return fields | {"payment_methods": offers} if offers else fields
 
 
+def _quote_collection(
+    tx: Transaction, context: NodeContext, order: OrderState, quote: QuoteBody
+) -> QuotedPayment | None:
+    totals = (compute_quote_total(quote, index).total_minor for index in range(len(quote["shipping_methods"])))
+    total_minor = min(totals) if order.placement is None else order.total.total_minor
+    return joint.quote_collection.run_until_result(tx, context, order, total_minor, quote["currency"])
+
+
 def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
-    """Return False if the buyer chose to pay in advance with details that the seller has since changed or removed."""
+    """Return False if the seller no longer stands by the chosen collector, or the details for paying in advance."""
+    if order.is_collected:
+        return _quote_collection(tx, context, order, order.quote or {}) is not None
     chosen = order.payment_method
     if chosen is None or chosen["kind"] not in PREPAID_KINDS or order.payments or order.reported_paid_minor:
         return True

@@ -13,7 +13,7 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders.operations import check_version, find_order
+from coopnode.shop.orders.operations import check_version, find_receivable
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import methods, recording
 from coopnode.shop.payments import rpc_schemas as schemas
@@ -76,7 +76,7 @@ def list_payment_methods(
 def refund_card_payment(tx: Transaction, context: NodeContext, request: schemas.RefundCardPayment) -> PriceSchema:
     """Queue a refund through Stripe and return its amount."""
     mailbox = MessageBox(tx, context)
-    thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
+    thread_id = find_receivable(tx, request.order).thread_id
     order = recording.load_sale(tx, context, thread_id)
     check_version(order, request.expected_version)
     provider = find_order_provider(order)

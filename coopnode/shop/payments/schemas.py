@@ -95,6 +95,38 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     other_currencies: Annotated[
         tuple[PriceSchema, ...], describe_field("Money received in other currencies, which does not pay for the order.")
     ]
+    is_collected: Annotated[
+        bool, describe_field("Whether it is part of a joint payment to the buyer's site. If so, pay only that.")
+    ] = False
+
+
+class JointPaymentOfferSchema(ApiResponse, frozen=True, kw_only=True):
+    """An offer to pay this site once for the orders of several sellers."""
+
+    member_name: Annotated[str, describe_field("Who collects the money.")]
+    sellers: Annotated[
+        tuple[str, ...], describe_field("The IDs of the members whose orders in the total's currency it covers.")
+    ]
+    total: PriceSchema
+    methods: Annotated[
+        tuple[PaymentOptionSchema, ...],
+        describe_field("To choose one, set the `payment_method` of these orders to `joint:` followed by its name."),
+    ]
+
+    def covers(self, member: str, currency: str) -> bool:
+        """Return whether it includes a seller's order."""
+        return member in self.sellers and currency == self.total.currency
+
+
+class JointPaymentSchema(ApiResponse, frozen=True, kw_only=True):
+    """One payment to this site for several orders."""
+
+    id: Annotated[str, describe_field("Takes the place of an order's ID for `request_payment_link`.")]
+    member_name: Annotated[str, describe_field("Who collects the money.")]
+    orders: Annotated[tuple[str, ...], describe_field("The IDs of the orders that it pays for.")]
+    paid: Annotated[PriceSchema, describe_field("Less refunds.")]
+    balance_due: Annotated[PriceSchema, describe_field("Negative if a refund is due.")]
+    payment: OrderPaymentSchema
 
 
 class TransferFileRequest(ApiRequest, frozen=True, kw_only=True):

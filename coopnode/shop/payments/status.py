@@ -13,11 +13,18 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party, make_party_id, make_thread_id
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
+from coopnode.protocol.orders.collecting import get_acknowledged_minor
+from coopnode.protocol.orders.events import (
+    ORDER_MESSAGE_KIND,
+    OrderEventKind,
+    PaymentKind,
+    ShipmentStatus,
+    ShippingKind,
+)
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders.automatic_texts import NOT_PAID, TEST_PAYMENT
 from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
 from coopnode.shop.shipping.order_days import get_delivery_day
@@ -32,6 +39,17 @@ ON_ACCOUNT = "on_account"
 """The name of the payment method under a trade account. Its kind is `invoice`."""
 PREPAID_CREDIT = "prepaid_credit"
 """The `method` of payments from a customer's prepaid credit, and of refunds to it."""
+JOINT_PREFIX = "joint:"
+"""Followed by the name of one of a site's payment methods, it names that method for any seller's order."""
+JOINT_SEAT = 2
+"""The seat of the payer in a joint payment; see `joint`."""
+VIA_COLLECTOR = "collector"
+"""The `method` of the payments that another member has collected, and of their refunds."""
+VIA_JOINT_PAYMENT = "joint_payment"
+"""That of a collector's own part of a joint payment."""
+COLLECTING_EVENTS = frozenset(
+    {OrderEventKind.PAYMENT_RECEIPT, OrderEventKind.CONFIRM_REMITTANCE, OrderEventKind.CONFIRM_REPAYMENT}
+)
 OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
 _TEST_PAGE = re.compile(
     r"https://((buy|donate|book)\.stripe\.com/test_|([a-z]+\.)?sandbox\.paypal\.com/)", re.IGNORECASE
@@ -76,6 +94,26 @@ def is_paid_in_person(order: OrderState) -> bool:
     return order.payment_method is not None and get_method_kind(order.payment_method) in (DOOR, "pickup")
 
 
+def is_joint_payment(order: OrderState) -> bool:
+    """Return whether this is no sale, but a collector's record of what a buyer pays for several."""
+    return order.buyer == make_party_id(get_party_member_id(order.seller), JOINT_SEAT)
+
+
+def get_joint_payment_id(order: OrderState) -> bytes | None:
+    """Return the ID, on the buyer's site, of the joint payment that an order asks for, or None."""
+    terms = (order.request or {}).get("joint_payment")
+    site = get_party_member_id(order.buyer)
+    return None if terms is None else make_thread_id(ORDER_MESSAGE_KIND, site, site, terms["subject"])
+
+
+def _get_unacknowledged_minor(order: OrderState) -> int:
+    """Return what receipts add to the seller's payments. They count even if the seller is offline or denies them."""
+    if not order.is_collected:
+        return 0
+    receipt_minor = order.receipt_minor if order.status is OrderStatus.ORDERED else order.collected_minor
+    return receipt_minor - get_acknowledged_minor(order)
+
+
 def find_closed_debt(order: OrderState) -> int | None:
     """Return the index of the event with which release 0.3 closed a debt, as if the goods had been returned."""
     for event in iter_events(order, OrderEventKind.RECEIVE_RETURN):
@@ -91,7 +129,7 @@ def have_goods_left(order: OrderState) -> bool:
 
 def get_balance_minor(order: OrderState) -> int:
     """Return what the buyer owes or, if negative, gets back. They do not get back a late payment of a closed debt."""
-    balance_minor = order.balance_due_minor
+    balance_minor = order.balance_due_minor - _get_unacknowledged_minor(order)
     if balance_minor < 0 and (closed_at := find_closed_debt(order)):
         from coopnode.protocol.orders.reducer import reduce_order  # imported on first use to keep startup fast
 
@@ -103,7 +141,7 @@ def get_balance_minor(order: OrderState) -> int:
 def get_payment_status(order: OrderState) -> PaymentStatusName:
     """Return how far an order is paid. Never "overdue", which depends on the time; see `mark_overdue`."""
     balance_minor = get_balance_minor(order)
-    has_paid = order.paid_minor > order.refunded_minor
+    has_paid = order.paid_minor + _get_unacknowledged_minor(order) > order.refunded_minor
     if balance_minor < 0:
         return "refund_due"
     if balance_minor > 0 and not order.is_centrally_billed:
@@ -211,6 +249,8 @@ def get_amount_due_minor(order: OrderState) -> int:
     """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
     if get_payment_status(order) not in OPEN_STATUSES:
         return 0
+    if order.is_collected:
+        return get_balance_minor(order)
     open_minor = order.invoiced_minor - order.paid_minor + order.refunded_minor
     if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
         return min(open_minor, order.balance_due_minor)

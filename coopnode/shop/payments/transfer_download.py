@@ -7,7 +7,7 @@ from aiohttp import web
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
-from coopnode.shop.cart.checkout import list_checkout_orders
+from coopnode.shop.cart.checkout import load_payables
 from coopnode.shop.payments import pain, transfers
 from coopnode.shop.payments.schemas import TransferFileRequest
 
@@ -18,9 +18,7 @@ async def respond_with_transfer_file(
     """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
 
     def build(tx: Transaction) -> str:
-        thread_ids = [
-            row.thread_id for row in list_checkout_orders(tx, node.context, access_token, guests_only=guests_only)
-        ]
+        thread_ids = list(load_payables(tx, node.context, access_token, guests_only=guests_only))
         debtor = transfers.parse_party(account.account_holder, account.iban, account.bic)
         return transfers.build_transfer_file(tx, node.context, thread_ids, debtor, account.execution_date).xml
 

@@ -7,6 +7,7 @@ from itertools import takewhile
 from msgspec.structs import asdict
 
 from coopnode.common.i18n import _, ngettext
+from coopnode.common.money import format_money
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
@@ -18,6 +19,7 @@ from coopnode.shop.invoices.bank_accounts import AccountNumbers, list_account_ro
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, translate_text
 from coopnode.shop.payments import schemas, status
 from coopnode.shop.payments.methods import is_secure_url
+from coopnode.shop.payments.references import derive_payment_reference
 
 LINK_DELAY_MS = 30_000
 """How long the buyer waits for a payment link before being told that something is wrong."""
@@ -39,7 +41,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
         method=build_payment_option(method) if method else None,
         due_ms=due_ms,
         amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
-        reference=_get_invoiced_account(order).get("reference") or (order.quote or {}).get("payment_reference", ""),
+        reference=get_payment_reference(order),
+        is_collected=order.is_collected,
         account=_build_account(account) if account and amount_minor else None,
         url=url if amount_minor and is_secure_url(url) else "",
         link_status=link_status if amount_minor else "",
@@ -54,9 +57,30 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
     )
 
 
+def build_joint_payment_view(payment: OrderState, collector_name: str, now_ms: int) -> schemas.JointPaymentSchema:
+    """Return a joint payment with instructions for paying the rest."""
+    return schemas.JointPaymentSchema(
+        id=payment.history[0].message.thread_id.hex(),
+        member_name=collector_name,
+        orders=tuple(line.quoted["sku"] for line in payment.lines if line.quoted["unit_price_minor"]),
+        paid=PriceSchema.from_minor(payment.paid_minor - payment.refunded_minor, payment.currency),
+        balance_due=PriceSchema.from_minor(payment.balance_due_minor, payment.currency),
+        payment=build_payment_view(payment, now_ms),
+    )
+
+
+def get_payment_reference(order: OrderState) -> str:
+    """Return what the buyer quotes when paying an order; "" if it has no reference."""
+    if order.is_collected and (payment_id := status.get_joint_payment_id(order)):
+        return derive_payment_reference(payment_id)
+    return _get_invoiced_account(order).get("reference") or (order.quote or {}).get("payment_reference", "")
+
+
 def get_payee_account(order: OrderState) -> PayeeAccount | None:
     """Return the bank account that the buyer is asked to pay into: the latest invoice's, or else the quote's."""
-    is_transfer = status.get_payment_kind(order) is PaymentKind.TRANSFER
+    if order.is_collected:
+        return None
+    is_transfer = status.get_payment_kind(order) is PaymentKind.TRANSFER or status.is_joint_payment(order)
     quoted = signed_accounts.read_account(order.payment_method or {}) if is_transfer else None
     return _get_invoiced_account(order) or quoted or None
 
@@ -209,6 +233,24 @@ def describe_verification(payment: schemas.OrderPaymentSchema, buyer_email: str)
     return f"{source} {describe_payee_check(payment)}"
 
 
+def describe_collecting(order: OrderState, seller: str, collector: str) -> str:
+    """Return what a verified order proves about a joint payment, given its members' names; "" if nothing."""
+    if status.is_joint_payment(order):
+        return _("This is a joint payment, which {name} collects for the shops that it lists.", name=collector)
+    if not order.is_collected:
+        return ""
+    if not order.number:
+        return _("{name} may collect the payment only if {seller} accepts this order.", name=collector, seller=seller)
+    return _(
+        "{seller} has licensed {name} to collect the payment {reference}, and receipts show {price} as paid for this "
+        "order.",
+        seller=seller,
+        name=collector,
+        reference=get_payment_reference(order),
+        price=format_money(order.collected_minor, order.currency),
+    )
+
+
 def get_kind_label(kind: str) -> str:
     """Return the buyer's name for a kind of payment method; other text is returned as it is."""
     labels: dict[str, str] = {
@@ -221,6 +263,8 @@ def get_kind_label(kind: str) -> str:
         status.CHECK: _("Pay by check"),
         status.ON_ACCOUNT: _("On account"),
         status.PREPAID_CREDIT: _("Prepaid credit"),
+        status.VIA_COLLECTOR: _("Collected by another member"),
+        status.VIA_JOINT_PAYMENT: _("Joint payment"),
     }
     return labels.get(kind, kind)
 
@@ -236,6 +280,8 @@ def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "")
             return _("The money comes by bank transfer, which can take a few days.")
         case PaymentKind.PICKUP | status.DOOR | "cash":
             return _("The money is paid back in person.")
+        case status.VIA_COLLECTOR | status.VIA_JOINT_PAYMENT:
+            return _("The shop that you paid refunds the money, or deducts it from what you still owe for this cart.")
         case status.ON_ACCOUNT | status.PREPAID_CREDIT:
             return _("The money is credited to your account with the shop.")
     if method:
@@ -245,6 +291,8 @@ def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "")
 
 def describe_payment_method(name: str, kind: str, due_days: int | None) -> str:
     """Return a method's name with its kind and terms, such as "Invoice, due in 14 days"."""
+    if name.startswith(status.JOINT_PREFIX):
+        return _("Joint payment")
     label = get_kind_label(name) if name in (kind, status.ON_ACCOUNT) else f"{name} ({get_kind_label(kind)})"
     if not due_days or kind in (PaymentKind.PICKUP, status.DOOR):
         return label

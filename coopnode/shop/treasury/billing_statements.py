@@ -158,8 +158,13 @@ def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPer
     for _key, sale in tx.table(TreasurySaleTable).list_by_period(period.first, period.last, currency):
         if sale.seller == context.member_id:
             details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
-            yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details
+            if sale.for_guest:
+                yield "collected", sale.statement_minor, sale.buyer, sale.at_ms, sale.order_number
+            else:
+                yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details
             yield "fees", -sale.fee_minor, *details
+        elif sale.for_guest:
+            yield "collected_for_others", -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
         else:
             section = "commissions_owed" if sale.is_commission else "purchases"
             yield section, -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
@@ -190,6 +195,8 @@ def _build_sections(
         "commissions_earned": _("Commissions earned"),
         "purchases": _("Purchases"),
         "commissions_owed": _("Commissions owed"),
+        "collected": _("Collected by another member"),
+        "collected_for_others": _("Collected for other members"),
         "rebates": _("Supplier rebates"),
         "fees": _("Fees"),
         "clawback": _("Patronage refund taken back after returns"),

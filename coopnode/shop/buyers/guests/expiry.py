@@ -59,7 +59,12 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 
 
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
-    if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
+    if (
+        order.quote is None
+        or order.placement is None
+        or order.paid_minor > order.refunded_minor
+        or order.collected_minor
+    ):
         return None
     is_guest = is_guest_party(order.buyer)
     uncollected = limits.list_uncollected(order)

@@ -22,7 +22,7 @@ from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent,
 from coopnode.shop.orders import customer_accounts
 from coopnode.shop.orders.automatic_texts import NOT_RESERVED
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import is_entered_by_seller, is_on_account
+from coopnode.shop.payments.status import get_balance_minor, is_entered_by_seller, is_on_account
 
 LIMITS_KEY = "guest_limits"
 """A `meta` key."""
@@ -45,15 +45,16 @@ def list_uncollected(order: OrderState) -> list[OrderShipment]:
 def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     """Return whether an order's claim to goods in the shop rests only on the buyer's word.
 
-    Only what the seller has done secures it: confirming full payment, granting credit for it, or making the offer that
-    it accepts. A guest's word that they have collected the goods does not count, whereas a member signs for them.
+    Only what the seller has done secures it: confirming full payment, also through their collector, granting credit
+    for it, or making the offer that it accepts.
+    A guest's word that they have collected the goods does not count, whereas a member signs for them.
     """
     is_on_shelf = order.status in (OrderStatus.SHIPPED, OrderStatus.RECEIVED) and any(
         item.status is ShipmentStatus.READY and (is_guest_party(order.buyer) or not item.received)
         for item in order.shipments
     )
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
-    if is_entered_by_seller(order):
+    if is_entered_by_seller(order) or (order.receipt_minor and get_balance_minor(order) <= 0):
         return False
     if not is_open or "offer" in (order.quote or {}) or (order.paid_minor and order.balance_due_minor <= 0):
         return False

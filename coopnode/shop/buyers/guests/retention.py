@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from functools import cache
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destination_settings import list_unconfirmed_settings
 from coopnode.node.state.grace_period import get_grace_end_ms
@@ -25,6 +25,7 @@ from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart.large_carts import CART_MAX_AGE_S
 from coopnode.shop.cart.tables import LargeCartTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 INACTIVE_DAYS = 180
@@ -81,10 +82,18 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
         mailbox.tx.table(OrderTable).delete_guest_order(thread_id)
         mailbox.tx.table(NotificationTable).delete_for_order(thread_id, GUEST_SIDE)
         if not is_own_sale(mailbox.tx, thread_id):
-            mailbox.tx.messages.delete_thread(thread_id)
+            _erase_messages(mailbox.tx, thread_id)
     if erasure.order_ids:
         mailbox.tx.table(NotificationTable).delete_orphaned_tokens()
     return sum(map(Counter, results), Counter[str]())
+
+
+def _erase_messages(tx: Transaction, thread_id: bytes) -> None:
+    order = reduce_thread(load_thread(tx, thread_id))
+    if order is not None and order.is_collected and order.number:  # They prove what this member owes the seller.
+        tx.messages.erase_private_parts(thread_id)
+    else:
+        tx.messages.delete_thread(thread_id)
 
 
 def forget_guest(tx: Transaction, row: OrderRow) -> None:

@@ -88,6 +88,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 **_load_images(catalog, estimate.seller_carts),
                 "delivery": estimate.consolidated_delivery,
                 "totals": estimate.totals,
+                "joint_payment": estimate.joint_payment,
                 "cart": cart,
                 "is_stored": bool(large_carts.get_token(_get_cookie(node, request))),
                 "location": location,

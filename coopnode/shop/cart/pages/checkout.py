@@ -31,7 +31,6 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
-from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.shop.buyers import saved_details, sign_in
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.pages.saved_pages import get_checkout_defaults
@@ -212,7 +211,9 @@ class _CheckoutPage:
         members = [part.member for part in estimate.seller_carts] + ([route.member] if route else [])
         partners = {member: _load_partner(tx, self._node.context, catalog, bytes.fromhex(member)) for member in members}
         dates = {member: state.form.get(f"delivery_date_{member}", "") for member in members}
-        return CheckoutReview(estimate.seller_carts, route, estimate.totals, partners, state.cart.referrals, dates)
+        return CheckoutReview(
+            estimate.seller_carts, route, estimate.totals, partners, state.cart.referrals, dates, estimate.joint_payment
+        )
 
     async def _render(self, state: _CheckoutState, status: int = 200) -> web.Response:
         if not state.cart.items:
@@ -255,7 +256,7 @@ class _CheckoutPage:
             to_seller_order(
                 replace(
                     order,
-                    payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES],
+                    payment_method=review.get_payment_method(form, index, order),
                     note=form.get(f"note_{order.member}", ""),
                 )
             )

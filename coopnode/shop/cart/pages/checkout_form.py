@@ -18,6 +18,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, format_day
 from coopnode.common.money import format_money, format_number
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.cart.schemas import (
     ConsolidatedDeliverySchema,
@@ -31,6 +32,8 @@ from coopnode.shop.invoices import tax_ids
 from coopnode.shop.legal.schemas import LegalText
 from coopnode.shop.orders import addresses, schemas
 from coopnode.shop.orders.customers import MIN_PHONE_DIGITS
+from coopnode.shop.payments.schemas import JointPaymentOfferSchema
+from coopnode.shop.payments.status import JOINT_PREFIX
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.site.admin.forms import FormErrors
 
@@ -75,6 +78,24 @@ class CheckoutReview:
     referrals: Mapping[bytes, StorefrontReferral]
     dates: Mapping[str, str] = field(default_factory=dict)
     """The delivery or pickup day that the buyer chose, by member ID in hex."""
+    joint_payment: JointPaymentOfferSchema | None = None
+
+    @property
+    def joint_sellers(self) -> str:
+        """A value that changes with the sellers whom the joint payment covers."""
+        return ".".join(self.joint_payment.sellers) if self.joint_payment else ""
+
+    def get_payment_method(self, form: Mapping[str, str], index: int, order: SellerOrderInput) -> str:
+        """Return the name of the method that a form chooses for one of `build_orders`."""
+        offer = self.joint_payment
+        if (
+            offer
+            and order.max_total
+            and form.get("joint_payment")
+            and offer.covers(order.member, order.max_total.currency)
+        ):
+            return (JOINT_PREFIX + form["joint_payment"])[:MAX_NAME_BYTES]
+        return form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES]
 
     @property
     def orderable(self) -> list[SellerCartSchema]:
@@ -178,6 +199,8 @@ def list_changes(
             else:
                 text = Message("Choose a day for your order with {name}.", name=part.member_name)
             changes.append(text)
+    if compare_totals and form.get("joint_payment") and form.get("joint_sellers") != review.joint_sellers:
+        changes.append(Message("The shops that you can pay together have changed."))
     if not changes and list(seen_by_key) != list(map(_get_order_key, current)):  # such as another currency
         changes.append(Message("Your cart has changed."))
     return changes

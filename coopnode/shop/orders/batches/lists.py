@@ -30,6 +30,7 @@ from coopnode.shop.orders.quotes import is_physical
 from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.status import is_awaiting_payment, is_paid_in_person
 from coopnode.shop.shipping.order_days import get_delivery_day
 
@@ -76,8 +77,7 @@ def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.Ge
     """Return the orders whose goods have yet to reach the buyer."""
     catalog = CatalogReader(tx, context)
     rows = select_sales(tx, context, request, [OrderStatus.ACCEPTED, OrderStatus.SHIPPED])
-    candidates = (_build_stop(tx, catalog, row, order) for row, order in iter_orders(tx, rows))
-    stops = sorted((stop for stop in candidates if stop.goods), key=_get_route_position)
+    stops = sorted(_iter_stops(tx, context, catalog, rows), key=_get_route_position)
     totals = Counter[str]()
     for stop in stops:
         if stop.to_collect:
@@ -118,10 +118,25 @@ def list_open_shipments(order: OrderState) -> list[OrderShipment]:
     ]
 
 
+def _iter_stops(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, rows: list[OrderRow]
+) -> Iterator[schemas.DeliveryStop]:
+    charged = set()
+    for row, order in iter_orders(tx, rows):
+        stop = _build_stop(tx, catalog, row, order)
+        if not stop.goods:
+            continue
+        payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
+        # The goods and their combined delivery are two orders with one joint payment.
+        if is_paid_in_person(payable) and payable.balance_due_minor > 0 and payable.quote_id not in charged:
+            charged.add(payable.quote_id)
+            stop.to_collect = PriceSchema.from_minor(payable.balance_due_minor, payable.currency)
+        yield stop
+
+
 def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: OrderState) -> schemas.DeliveryStop:
     customer = loading.load_customer_details(tx, order)
     address = customer.shipping_address
-    has_to_pay = is_paid_in_person(order) and order.balance_due_minor > 0
     return schemas.DeliveryStop(
         id=row.thread_id.hex(),
         number=order.number,
@@ -134,7 +149,7 @@ def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: O
         email=customer.email,
         goods=list(_describe_goods(order)),
         note=loading.load_note(tx, order),
-        to_collect=PriceSchema.from_minor(order.balance_due_minor, order.currency) if has_to_pay else None,
+        to_collect=None,
     )
 
 

@@ -21,6 +21,7 @@ from coopnode.shop.orders import automatic_texts, descriptions, handlers, operat
 from coopnode.shop.orders.batches.lists import iter_demand, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
+from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 
@@ -138,6 +139,11 @@ def _lacks_weights(order: OrderState) -> bool:
 
 def _confirm_payment(sale: BulkSale) -> None:
     order = sale.order
+    joint = find_joint_payment(sale.tx, sale.context, order) if order.is_collected else None
+    if joint is not None and payment_status.is_paid_in_person(joint):  # the amount on the driver's list
+        whole_cart = BulkSale(sale.tx, sale.context, joint.history[0].message.thread_id, joint)
+        whole_cart.send(OrderEventKind.CONFIRM_PAYMENT, method="cash")
+        return
     due_minor = payment_status.get_amount_due_minor(order)
     if not due_minor:
         raise InvalidInputError("The customer owes nothing on this order.")

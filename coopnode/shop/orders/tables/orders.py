@@ -30,6 +30,9 @@ STAFF_CONTACT = "staff"
 """Marks the guest's side of an order that the seller has entered."""
 GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
+COLLECTOR_SIDE = "collector"
+"""The side of a joint payment that this node collects; see `payments.joint`."""
+RECEIVABLE_SIDES = ("seller", COLLECTOR_SIDE)
 SORT_ORDERS = {
     "priority": "next_action = '', updated_at_ms DESC, thread",
     "date": "created_at_ms, thread",
@@ -232,6 +235,10 @@ class OrderTable(FeatureTable):
         """Return an order as seen from one side (buyer, seller or guest), or None."""
         return self._select_one(OrderRow, "WHERE thread = ? AND side = ?", (thread_id, side))
 
+    def get_receivable(self, thread_id: bytes) -> OrderRow | None:
+        """Return a sale or a joint payment, or None."""
+        return self._select_one(OrderRow, "WHERE thread = ? AND side IN ('seller', 'collector')", (thread_id,))
+
     def search(
         self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, sort: str = "priority"
     ) -> list[OrderRow]:
@@ -397,8 +404,10 @@ class OrderTable(FeatureTable):
         return self._select_where("cart_id = ? AND side <> 'seller' ORDER BY rowid", cart_id)
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
-        """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        return self._select_where("payment_reference = ? AND side = 'seller' ORDER BY rowid", reference)
+        """Return the sale or joint payment with a reference. There are several only if a buyer forced a collision."""
+        return self._select_where(
+            "payment_reference = ? AND side || '' IN ('seller', 'collector') ORDER BY rowid", reference
+        )
 
     def list_sales_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return this member's sales that share a `cart_id`, in arrival order."""
@@ -438,7 +447,7 @@ class OrderTable(FeatureTable):
         last = b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
-        condition = "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
+        condition = "side NOT IN ('guest', 'collector') AND (number = ? OR thread BETWEEN ? AND ?)"
         return self._select_where(f"{condition} ORDER BY updated_at_ms DESC LIMIT 10", text, first, last)
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:

@@ -1,0 +1,44 @@
+"""What the shop knows of joint payments, in which a buyer pays this site once for several sellers' orders.
+
+A joint payment is kept as an order of this node with itself, with a line for each order that it covers. Bank imports,
+payment providers, backups and proofs thus work on it as they are. It is never accepted, and so is never a sale.
+A module implements the hooks. See protocol/spec/collecting.md.
+"""
+
+from __future__ import annotations
+
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import QuotedPayment
+from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.payments.status import get_joint_payment_id
+
+
+def find_joint_payment(tx: Transaction, context: NodeContext, order: OrderState) -> OrderState | None:
+    """Return the joint payment that an order's buyer has chosen, if this node collects it."""
+    payment_id = get_joint_payment_id(order)
+    if payment_id is None or get_party_member_id(order.buyer) != context.member_id:
+        return None
+    payment = reduce_thread(load_thread(tx, payment_id))
+    return payment if payment and payment.placement else None
+
+
+@Hook
+def quote_collection(
+    tx: Transaction, context: NodeContext, order: OrderState, total_minor: int, currency: str
+) -> QuotedPayment | None:
+    """Return the payment method that lets the buyer's site collect this total for a sale, if it may."""
+
+
+@Hook
+def require_receipt(tx: Transaction, context: NodeContext, order: OrderState) -> bool:  # type: ignore[empty-body]
+    """Return whether a sale must wait for its collector's receipt before it is accepted automatically."""
+
+
+@Hook
+def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: bytes) -> None:
+    """Act on a joint payment that has changed."""
