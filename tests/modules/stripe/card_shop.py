@@ -30,10 +30,11 @@ class CardShop:
     stripe: StripeServer
     order: str = ""
     url: str = "http://anna.test"
+    member: str = "anna"
 
     @property
     def context(self) -> NodeContext:
-        return self.shop.net["anna"].context
+        return self.shop.net[self.member].context
 
     async def read(self, function: Callable[[Transaction], T], /) -> T:
         return self.context.database.read(function)

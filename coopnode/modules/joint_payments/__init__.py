@@ -1,0 +1,28 @@
+"""One payment for a cart: a member collects for the sellers who have licensed them.
+
+See protocol/spec/collecting.md, and `shop.payments.joint` for how a joint payment is kept.
+"""
+
+from coopnode.common.features import Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Joint payments"),
+    description=Message("Let buyers pay one shop for a cart from several. Set it up under Settings, Payments."),
+    operations={"operations": ["joint_payment"]},
+    subcommands={"payment joint": "cli:joint"},
+    admin_routes={"admin": ["/admin/payments/joint"]},
+    hooks={
+        "checkout": ["offer_joint_payment", "start_joint_payment"],
+        "collector": ["advance_joint_payment", "advance_order"],
+        "seller": ["quote_collection", "require_receipt", "take_over_sale"],
+        "books": ["list_ledger_entries", "order_changed"],
+        "licenses": ["list_destinations"],
+        "hooks": ["list_obligations", "list_tasks"],
+    },
+    order_fields=["buyer:joint_payment", "seller:collected"],
+    policy_prefixes=(b"collecting/",),
+    panels=["order_payment"],
+    entry_panels=["payment_settings"],
+)

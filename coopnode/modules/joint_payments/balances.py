@@ -1,0 +1,64 @@
+"""What a collector owes a seller. Both nodes compute it from the same orders and the co-op's journal."""
+
+from __future__ import annotations
+
+from functools import cache, cached_property, partial
+
+from coopnode.modules.joint_payments.licenses import CollectingLicense
+from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS, MemberStatement
+from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.billing_statements import load_statements
+from coopnode.shop.treasury.totals import AccountingPeriod
+
+
+class CollectingBalances:
+    """The balances in one snapshot. Accounts share the monthly statements, which are read only if needed."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self._tx = tx
+        self._context = context
+        self._table = tx.table(CollectingTable)
+        self._load_statements = cache(partial(load_statements, tx, context))
+
+    def has_room(self, account: CollectingAccount, terms: CollectingLicense, total_minor: int) -> bool:
+        """Return whether one more order keeps the license's limit, even once all accepted orders are paid."""
+        if account.currency != terms.currency:
+            return False
+        return self.get_owed_minor(account) + self._table.sum_unpaid(account) + total_minor <= terms.limit_minor
+
+    def get_owed_minor(self, account: CollectingAccount) -> int:
+        """Return what is collected and has not reached the seller; negative if they owe refunds to the collector."""
+        by_month = self._table.sum_by_month(account)
+        last_month = self._last_settled_months.get((account.seller, account.currency), 0) if by_month else 0
+        billed_minor = sum(minor for month, minor in by_month.items() if month <= last_month)
+        recent_minor = sum(by_month.values()) - billed_minor
+        if not billed_minor:
+            return recent_minor
+        open_minor = self._get_open_minor(account, AccountingPeriod(0, last_month), billed_minor)
+        # A statement nets many things, so whatever is left of it may be this money.
+        lowest_minor, highest_minor = sorted((0, billed_minor))
+        return recent_minor + max(lowest_minor, min(open_minor, highest_minor))
+
+    def _get_open_minor(self, account: CollectingAccount, period: AccountingPeriod, billed_minor: int) -> int:
+        """Return what a period's statements still owe the seller, plus what the collector has not reported."""
+        run = self._load_statements(period)
+        agreed_minor = sum(
+            row.billed.net_minor for row in run.lines if (row.seller, row.buyer, row.currency) == account
+        )
+        disputed_minor = sum(
+            row.seller_report.net_minor - row.buyer_report.net_minor
+            for row in run.discrepancies
+            if (row.seller, row.buyer, row.currency) == account
+        )
+        statement = run.statements.get((account.seller, account.currency), MemberStatement())
+        return statement.outstanding_minor + max(0, disputed_minor, billed_minor - agreed_minor)
+
+    @cached_property
+    def _last_settled_months(self) -> dict[tuple[bytes | None, str], int]:
+        """The latest statement on which anything was paid, by member ID and currency."""
+        entries = reports.load_journal(self._tx, self._context).valid_entries
+        settlements = sorted((entry for entry in entries if entry.kind in SETTLEMENT_KINDS), key=lambda row: row.month)
+        return {(entry.member_id, entry.currency): entry.month for entry in settlements}

@@ -1,0 +1,223 @@
+"""The collector's side: keep a joint payment in step with its orders, and send their receipts.
+
+Each run sends at most one event, which starts the next run. All of it follows from the orders' state, so a joint
+payment that a restore has lost is built again when the sellers return the orders.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from coopnode.modules.joint_payments import books
+from coopnode.modules.joint_payments.receipts import PaymentShare, plan_receipt
+from coopnode.modules.joint_payments.tables import CollectingTable
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state import suspect_threads
+from coopnode.node.storage import Transaction
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
+from coopnode.protocol.orders import reducer
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment, QuoteLine, select_fields
+from coopnode.protocol.orders.collecting import get_collectible_minor
+from coopnode.protocol.orders.events import (
+    MAX_RECEIPT_TRANSACTIONS,
+    ORDER_MESSAGE_KIND,
+    OrderEventKind,
+    PaymentKind,
+    ShippingKind,
+)
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.orders import hooks
+from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.sending import send_event
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import joint, methods, providers, revocation, status, views
+from coopnode.shop.payments.references import derive_payment_reference
+
+MAX_REVISIONS = 200
+"""Keeps a seller who changes an order again and again from using up the messages that record the money."""
+
+
+class CoveredOrder(NamedTuple):
+    """An order of a joint payment."""
+
+    thread_id: bytes
+    order: OrderState
+    share: PaymentShare
+
+
+@hooks.advance_order.implement
+def advance_order(tx: Transaction, local: hooks.LocalOrder) -> bool:
+    """Open or update the joint payment of a guest's order."""
+    payment_id = status.get_joint_payment_id(local.order)
+    if payment_id is None or local.side is not OrderSide.BUYER:
+        return False
+    if tx.messages.list_thread(payment_id):
+        local.mailbox.dispatch(ORDER_MESSAGE_KIND, payment_id)
+        return False
+    body = {
+        "event": OrderEventKind.REQUEST_QUOTE.value,
+        "items": [[local.thread_id.hex(), 1]],
+        **select_fields(local.order.request or {}, "language", "return_url"),
+    }
+    collector = make_party_id(local.mailbox.context.member_id)
+    local.mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=payment_id, to=[collector], seat=status.JOINT_SEAT)
+    return False
+
+
+@joint.advance_joint_payment.implement
+def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: bytes) -> None:
+    """Index a joint payment, and take the next step that its orders and its money call for."""
+    payment = reduce_thread(load_thread(tx, payment_id))
+    assert payment is not None, "the caller has identified it by its first message"
+    books.index_payment(tx, payment_id, payment)
+    covered = list(iter_covered_orders(tx, payment_id))
+    if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
+        tx.table(OrderTable).defer(payment_id, mailbox.context.env.now_ms())
+        return
+    tx.table(OrderTable).pop_deferred(payment_id)
+    if provider := providers.find_order_provider(payment):
+        provider.watch_order(mailbox, payment_id, payment)
+    if not covered or revocation.revoke_foreign_details(mailbox, payment_id, payment):
+        return
+    if payment.status is OrderStatus.QUOTED:
+        _try_send(mailbox, payment, OrderSide.BUYER, _build_placement(payment))
+        return
+    for body in (*_iter_revision(mailbox, payment_id, payment, covered), *_iter_lost_transactions(payment, covered)):
+        if _try_send(mailbox, payment, OrderSide.SELLER, body):
+            return
+    _send_receipt(mailbox, payment, covered)
+
+
+def iter_covered_orders(tx: Transaction, payment_id: bytes) -> Iterator[CoveredOrder]:
+    """Yield a joint payment's orders in the sequence in which they are paid, except those that were erased."""
+    for row in tx.table(CollectingTable).list_by_payment(payment_id):
+        thread = load_thread(tx, row.thread_id)
+        if (order := reduce_thread(thread)) is None:
+            continue
+        share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
+        if thread.has_gaps or thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE:
+            share = share._replace(takes_receipts=False)
+        yield CoveredOrder(row.thread_id, order, share)
+
+
+def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
+    if order.is_collected and (order.number or order.status is OrderStatus.ORDERED):
+        return PaymentShare(get_collectible_minor(order), order.receipt_minor, takes_receipts=True)
+    is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
+    is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)
+    # The buyer need not wait for a seller who is offline: the order will cost at most what the cart showed.
+    limit = tx.table(OrderTable).get_price_limit(thread_id) if is_expected else None
+    return PaymentShare(0 if limit is None else max(0, limit.max_total_minor))
+
+
+def _iter_revision(
+    mailbox: MessageBox, payment_id: bytes, payment: OrderState, covered: Sequence[CoveredOrder]
+) -> Iterator[QuoteBody]:
+    """Yield a new quote if the amounts or the payment details have changed."""
+    catalog = CatalogReader(mailbox.tx, mailbox.context)
+    terms = (covered[0].order.request or {})["joint_payment"]
+    lines = [
+        QuoteLine(
+            sku=row.thread_id.hex(),
+            title=catalog.get_member_name(get_party_member_id(row.order.seller)),
+            quantity=1,
+            unit_price_minor=row.share.claim_minor,
+        )
+        for row in covered
+    ]
+    quote: QuoteBody = {
+        "event": OrderEventKind.QUOTE.value,
+        "currency": terms["currency"],
+        "lines": lines,
+        "shipping_methods": [{"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": 0}],
+        "until_ms": 0,
+        "payment_methods": [_build_method(mailbox, payment_id, payment, terms["method"])],
+        "payment_reference": derive_payment_reference(payment_id),
+    }
+    if quote != payment.quote and len([*status.iter_events(payment, OrderEventKind.QUOTE)]) < MAX_REVISIONS:
+        yield quote
+
+
+def _build_method(mailbox: MessageBox, payment_id: bytes, payment: OrderState, name: str) -> QuotedPayment:
+    for method in methods.list_own_methods(mailbox.tx, mailbox.context):
+        if method.name == name:
+            return methods.build_confirmed_offer(mailbox.tx, mailbox.context, method)
+    # It is no longer offered, but stays open to this buyer unless it was removed as a thief's.
+    if payment.payment_method is not None and not suspect_threads.is_suspect(mailbox.tx, payment_id):
+        return payment.payment_method
+    return {"name": name, "kind": PaymentKind.TRANSFER.value}
+
+
+def _build_placement(payment: OrderState) -> EventBody:
+    return {
+        "event": OrderEventKind.PLACE_ORDER.value,
+        "quote": payment.quote_id or b"",
+        "shipping_method": 0,
+        "payment_method": 0,
+        "total_minor": payment.total.total_minor,
+    }
+
+
+class _Transaction(NamedTuple):
+    """A row of a receipt's `transactions`."""
+
+    amount_minor: int
+    paid_ms: int
+    method: str
+    payment_id: str
+
+
+def _list_transactions(payment: OrderState) -> list[_Transaction]:
+    return [
+        _Transaction(row.amount.minor, row.paid_ms, row.method, row.payment_id)
+        for row in views.list_transactions(payment)
+        if row.amount.currency == payment.currency
+    ]
+
+
+def _iter_lost_transactions(payment: OrderState, covered: Sequence[CoveredOrder]) -> Iterator[Mapping[str, object]]:
+    """Yield the money that this node's receipts name and the joint payment lacks, as after a restore."""
+    recorded = Counter((row.payment_id, row.amount_minor) for row in _list_transactions(payment))
+    for _, order, _ in covered:
+        for event in status.iter_events(order, OrderEventKind.PAYMENT_RECEIPT):
+            named = Counter[tuple[str, int]]()
+            for row in map(_Transaction._make, event.body.get("transactions", ())):
+                key = row.payment_id, row.amount_minor
+                named[key] += 1
+                if named[key] > recorded[key]:
+                    fields = {name: value for name, value in row._asdict().items() if value != ""}
+                    yield {"event": OrderEventKind.CONFIRM_PAYMENT.value, **fields}
+
+
+def _send_receipt(mailbox: MessageBox, payment: OrderState, covered: Sequence[CoveredOrder]) -> None:
+    transactions = _list_transactions(payment)
+    planned = plan_receipt(payment.paid_minor - payment.refunded_minor, [row.share for row in covered])
+    if planned is None or not transactions:
+        return
+    index, total_minor = planned
+    order = covered[index].order
+    is_new_money = (total_minor > order.receipt_minor) == (transactions[-1].amount_minor > 0)
+    body: EventBody = {
+        "event": OrderEventKind.PAYMENT_RECEIPT.value,
+        "total_minor": total_minor,
+        "paid_ms": transactions[-1].paid_ms if is_new_money else mailbox.context.env.now_ms(),
+        "transactions": [list(row) for row in transactions[:MAX_RECEIPT_TRANSACTIONS]],
+    }
+    _try_send(mailbox, order, OrderSide.BUYER, body)
+
+
+def _try_send(mailbox: MessageBox, order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:
+    """Send an event unless the order would reject it, in which case the next run would send it again."""
+    try:
+        reducer.validate_event(order, side, body)
+        send_event(mailbox, order, side, body)
+    except ProtocolError:
+        return False
+    return True

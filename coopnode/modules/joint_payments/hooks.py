@@ -1,0 +1,34 @@
+"""The open work of collecting, which the dashboard shows and which keeps the module switched on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message, _
+from coopnode.modules.joint_payments.views import list_accounts
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
+from coopnode.shop.payments.status import OPEN_STATUSES
+
+
+@hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name the members with a license in use or money outstanding, and count the open payments."""
+    obligations = [
+        Message("Joint payments with {name}", name=row.member_name)
+        for row in (list_accounts(tx, context) if context.coop else ())
+        if row.owed.minor or (row.limit and (row.is_accepted or row.role == "seller"))
+    ]
+    is_open = OrderFilter(COLLECTOR_SIDE, payment_statuses=(*OPEN_STATUSES, "refund_due"))
+    if count := tx.table(OrderTable).count(is_open):
+        obligations.append(Message("Open joint payments: {count}", count=count))
+    return obligations
+
+
+@hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
+    """Count the buyers who are owed money."""
+    count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True))
+    yield hooks.MemberTask(_("Joint payments to refund"), count, "/admin/payments/joint", "payments:read")

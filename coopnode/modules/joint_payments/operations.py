@@ -1,0 +1,226 @@
+"""RPC operations on licenses to collect, joint payments and remittances."""
+
+from __future__ import annotations
+
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import to_date
+from coopnode.common.inputs import parse_date_ms
+from coopnode.common.money import format_money, parse_price_input
+from coopnode.modules.joint_payments import licenses, views
+from coopnode.modules.joint_payments import rpc_schemas as schemas
+from coopnode.modules.joint_payments.balances import CollectingBalances
+from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
+from coopnode.node.catalog import member_names
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.ledger.periods import parse_past_day
+from coopnode.shop.orders import operations as orders
+from coopnode.shop.orders.seller_automation import require_recovered
+from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
+from coopnode.shop.payments import status
+from coopnode.shop.payments.operations import refund_card_payment
+from coopnode.shop.payments.references import find_payment_references
+from coopnode.shop.payments.rpc_schemas import RefundCardPayment
+
+_MAX_PAGE = 10**6
+
+# Licenses
+
+
+def grant_license(tx: Transaction, context: NodeContext, request: schemas.GrantCollectingLicense) -> PublishResult:
+    """Grant a license, or replace the one that the member has."""
+    collector = _resolve_other_member(tx, context, request.member)
+    currency = (request.currency or context.config.currency).upper()
+    limit_minor = _parse_amount(request.limit, currency, MAX_PRICE_MINOR, "limit")
+    licenses.set_license(
+        tx, context, collector, licenses.CollectingLicense(currency, limit_minor, request.advance_only)
+    )
+    return PublishResult(get_publication_status(tx, context))
+
+
+def revoke_license(tx: Transaction, context: NodeContext, request: schemas.RevokeCollectingLicense) -> PublishResult:
+    """Revoke a license, if there is one."""
+    licenses.set_license(tx, context, _resolve_other_member(tx, context, request.member), None)
+    return PublishResult(get_publication_status(tx, context))
+
+
+def start_collecting(tx: Transaction, context: NodeContext, request: schemas.StartCollecting) -> PublishResult:
+    """Agree to use a seller's license, which may still be on its way."""
+    licenses.set_consent(tx, context, _resolve_other_member(tx, context, request.member), is_given=True)
+    return PublishResult(get_publication_status(tx, context))
+
+
+def stop_collecting(tx: Transaction, context: NodeContext, request: schemas.StopCollecting) -> PublishResult:
+    """Leave a seller out of new joint payments."""
+    licenses.set_consent(tx, context, _resolve_other_member(tx, context, request.member), is_given=False)
+    return PublishResult(get_publication_status(tx, context))
+
+
+def _resolve_other_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    """Find a member by name or ID. One who has left can still owe or be owed money."""
+    partners = {member_id for account in tx.table(CollectingTable).list_accounts() for member_id in account[:2]}
+    catalog = CatalogReader(tx, context)
+    candidates = sorted(partners.union(context.require_state().current))
+    named = ((member_id, catalog.get_member_name(member_id)) for member_id in candidates)
+    member_id = member_names.resolve_member(text, named, "coopnode coop roster")
+    if member_id == context.member_id:
+        raise InvalidInputError("Choose a member other than yourself.").for_field("member")
+    return member_id
+
+
+# Joint payments
+
+
+def list_payments(
+    tx: Transaction, context: NodeContext, request: schemas.ListJointPayments
+) -> schemas.JointPaymentList:
+    """Return the accounts and a page of payments, starting with those that are due a refund."""
+    text = next(iter(find_payment_references(request.query)), request.query.strip())
+    order_filter = OrderFilter(COLLECTOR_SIDE, text=text)
+    offset = (min(max(request.page, 1), _MAX_PAGE) - 1) * schemas.PAGE_SIZE
+    payments = [
+        schemas.JointPaymentSummary(
+            row.number,
+            row.title,
+            PriceSchema.from_minor(row.total_minor, row.currency),
+            row.payment_status,
+            row.created_at_ms,
+        )
+        for row in tx.table(OrderTable).search(order_filter, schemas.PAGE_SIZE, offset)
+    ]
+    return schemas.JointPaymentList(
+        views.list_accounts(tx, context), payments, tx.table(OrderTable).count(order_filter)
+    )
+
+
+def get_payment(tx: Transaction, context: NodeContext, request: schemas.GetJointPayment) -> schemas.JointPaymentView:
+    """Return a joint payment. Raises NotFoundError."""
+    return views.build_payment(tx, context, _find_payment(tx, request.reference))
+
+
+def record_payment(
+    tx: Transaction, context: NodeContext, request: schemas.RecordJointPayment
+) -> schemas.JointPaymentView:
+    """Record a buyer's payment by hand."""
+    payment_id = _find_payment(tx, request.reference)
+    _record(MessageBox(tx, context), payment_id, OrderEventKind.CONFIRM_PAYMENT, request)
+    return views.build_payment(tx, context, payment_id)
+
+
+def refund_payment(
+    tx: Transaction, context: NodeContext, request: schemas.RefundJointPayment
+) -> schemas.JointPaymentView:
+    """Record a refund, or have the payment provider make it."""
+    payment_id = _find_payment(tx, request.reference)
+    view = views.build_payment(tx, context, payment_id)
+    if view.is_incomplete and not request.amount.strip():
+        raise InvalidInputError(
+            "An order of this payment is missing since a restore, so less may be due. Enter the amount."
+        )
+    if view.stripe and view.stripe.refundable.minor and not request.method:
+        amount = request.amount.strip()
+        amount_minor = parse_price_input(amount, view.joint.paid.currency, "amount") if amount else None
+        refund_card_payment(tx, context, RefundCardPayment(payment_id.hex(), amount_minor, request.expected_version))
+    else:
+        _record(MessageBox(tx, context), payment_id, OrderEventKind.REFUND, request)
+    return views.build_payment(tx, context, payment_id)
+
+
+def _record(
+    mailbox: MessageBox,
+    payment_id: bytes,
+    kind: OrderEventKind,
+    request: schemas.RecordJointPayment | schemas.RefundJointPayment,
+) -> None:
+    require_recovered(mailbox)
+    payment = orders.load_order(mailbox.tx, payment_id)
+    orders.check_version(payment, request.expected_version)
+    chosen = "cash" if status.is_paid_in_person(payment) else status.get_method_kind(payment.payment_method or {})
+    method = request.method or ("transfer" if chosen == "invoice" else chosen)
+    if method not in schemas.MANUAL_METHODS:
+        choices = ", ".join(schemas.MANUAL_METHODS)
+        raise InvalidInputError("Say how the money moved: {choices}.", choices=choices).for_field("method")
+    fields: dict[str, object] = {"method": method, "paid_ms": _parse_paid_ms(mailbox.context, request.date)}
+    if request.amount.strip():
+        fields["amount_minor"] = _parse_amount(request.amount, payment.currency, MAX_PRICE_MINOR)
+    orders.send_order_event(mailbox, payment_id, OrderSide.SELLER, kind, fields, keep_price=True)
+
+
+def _find_payment(tx: Transaction, text: str) -> bytes:
+    for reference in find_payment_references(text):
+        for row in tx.table(OrderTable).list_by_payment_reference(reference):
+            if row.side == COLLECTOR_SIDE:
+                return row.thread_id
+    raise NotFoundError("There is no joint payment with the reference '{text}'.", text=truncate_input(text))
+
+
+# Remittances
+
+
+def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.ConfirmRemittance) -> PriceSchema:
+    """Sign for money from the other member on their newest orders, and return what the collector still owes."""
+    mailbox = MessageBox(tx, context)
+    require_recovered(mailbox)
+    other = _resolve_other_member(tx, context, request.member)
+    members = (other, context.member_id) if request.repayment else (context.member_id, other)
+    account = CollectingAccount(*members, (request.currency or context.config.currency).upper())
+    owed_minor = CollectingBalances(tx, context).get_owed_minor(account)
+    if request.expected_minor not in (None, owed_minor):
+        raise InvalidInputError("This balance has changed since you viewed it. Review it and try again.")
+    rows = tx.table(CollectingTable).list_by_account(account)
+    if request.repayment:
+        event = OrderSide.BUYER, OrderEventKind.CONFIRM_REPAYMENT
+        available = {row.thread_id: row.remitted_minor for row in rows}
+        limit_minor = sum(available.values())
+    else:
+        event = OrderSide.SELLER, OrderEventKind.CONFIRM_REMITTANCE
+        available = {row.thread_id: max(0, row.collected_minor - row.remitted_minor) for row in rows}
+        limit_minor = min(owed_minor, sum(available.values()))
+    if limit_minor <= 0:
+        raise InvalidInputError(
+            "This member owes you nothing in {currency} that can be paid directly.",
+            currency=truncate_input(account.currency),
+        )
+    left_minor = _parse_amount(request.amount, account.currency, limit_minor)
+    paid_ms = _parse_paid_ms(context, request.date)
+    for thread_id, available_minor in available.items():
+        if part_minor := min(left_minor, available_minor):
+            orders.send_order_event(mailbox, thread_id, *event, {"amount_minor": part_minor, "paid_ms": paid_ms})
+            left_minor -= part_minor
+    return PriceSchema.from_minor(CollectingBalances(tx, context).get_owed_minor(account), account.currency)
+
+
+def _parse_amount(text: str, currency: str, limit_minor: int, field: str = "amount") -> int:
+    amount_minor = parse_price_input(text, currency, field)
+    if not 0 < amount_minor <= limit_minor:
+        limit = format_money(limit_minor, currency)
+        raise InvalidInputError("Enter an amount above zero and up to {limit}.", limit=limit).for_field(field)
+    return amount_minor
+
+
+def _parse_paid_ms(context: NodeContext, text: str) -> int:
+    today = to_date(context.env.now_ms(), context.config.zone)
+    day = parse_past_day(text, today, "date")
+    return context.env.now_ms() if day == today else parse_date_ms(str(day))
+
+
+OPERATIONS = (
+    mutation(schemas.GrantCollectingLicense, grant_license),
+    mutation(schemas.RevokeCollectingLicense, revoke_license),
+    mutation(schemas.StartCollecting, start_collecting),
+    mutation(schemas.StopCollecting, stop_collecting),
+    query(schemas.ListJointPayments, list_payments),
+    query(schemas.GetJointPayment, get_payment),
+    mutation(schemas.RecordJointPayment, record_payment),
+    mutation(schemas.RefundJointPayment, refund_payment),
+    mutation(schemas.ConfirmRemittance, confirm_remittance),
+)

@@ -1,0 +1,67 @@
+"""Read an order's receipts, and plan the next one. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.shop.payments.status import iter_events
+
+MAX_BACKDATING_MS = 366 * DAY_MS
+
+
+class CountedReceipt(NamedTuple):
+    """A change of what was collected for an accepted order."""
+
+    payment_id: str
+    amount_minor: int
+    """Negative for a refund."""
+    paid_ms: int
+    event: OrderEvent
+
+
+class PaymentShare(NamedTuple):
+    """An order's part in a joint payment."""
+
+    claim_minor: int
+    """What the collector should hold for it."""
+    receipt_minor: int = 0
+    takes_receipts: bool = False
+
+
+def list_receipts(order: OrderState) -> list[CountedReceipt]:
+    """Return the receipts that count, oldest first. They add up to the order's `collected_minor`."""
+    receipts: list[CountedReceipt] = []
+    for event in iter_events(order, OrderEventKind.QUOTE, OrderEventKind.PAYMENT_RECEIPT) if order.number else ():
+        if event.kind is OrderEventKind.QUOTE:
+            receipts.clear()
+        elif amount_minor := event.body["total_minor"] - sum(receipt.amount_minor for receipt in receipts):
+            payment_id = RECEIPT_ID_PREFIX + event.message.message_id.hex()[:16]
+            receipts.append(CountedReceipt(payment_id, amount_minor, get_paid_ms(event), event))
+    return receipts
+
+
+def get_paid_ms(event: OrderEvent) -> int:
+    """Return when an event says that money moved, within reason, since that goes into the other side's books."""
+    sent_ms = event.message.sent_at_ms
+    return max(sent_ms - MAX_BACKDATING_MS, min(event.body["paid_ms"], sent_ms))
+
+
+def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
+    """Return the index of the order that gets the next receipt and its total, or None if all are up to date.
+
+    Money pays the orders in turn. An overpaid order is reduced only as far as the buyer has got the money back, or
+    owes it for another order, because until then they keep their claim against its seller.
+    """
+    free_minor = held_minor - sum(share.receipt_minor for share in shares)
+    missing_minor = sum(max(0, share.claim_minor - share.receipt_minor) for share in shares) - free_minor
+    for index, share in enumerate(shares):
+        if share.takes_receipts and share.receipt_minor > share.claim_minor and missing_minor > 0:
+            return index, max(share.claim_minor, share.receipt_minor - missing_minor)
+        if share.takes_receipts and share.receipt_minor < share.claim_minor and free_minor > 0:
+            return index, min(share.claim_minor, share.receipt_minor + free_minor)
+    return None

@@ -1,0 +1,186 @@
+"""One payment for several sellers: its outcomes, its limit, and members who are away, restored or dishonest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.joint_payments import rpc_schemas as schemas
+from coopnode.modules.joint_payments import seller
+from coopnode.shop.cart import checkout
+from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.treasury.rpc_schemas import GetStatement
+from tests.modules.books.bookkeeping import set_time
+from tests.modules.joint_payments.collecting_coop import CollectingCoop
+from tests.modules.stripe.card_shop import CardShop
+from tests.shop.treasury.treasury_coop import publish_all_accounts
+from tests.support.message_recovery import back_up, restore
+from tests.support.stripe_server import API_KEY, running_stripe
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
+    yield (members := CollectingCoop(tmp_path))
+    members.env.net.close()
+
+
+def test_cart_covers_only_sellers_with_a_license_consent_and_room(coop: CollectingCoop) -> None:
+    assert coop.get_offer(anna=1, bert=1, cara=1).total.minor == 3_570
+    assert coop.get_offer(anna=9, bert=1, cara=1).total.minor == 2_380
+    coop.run("bert", AddPaymentMethod, method={"kind": "pickup"})
+    assert [method.kind for method in coop.get_offer(anna=1, bert=1).methods] == ["transfer", "pickup"]
+    assert len(coop.get_offer(anna=1, cara=1).methods) == 1, "the buyer never meets bert"
+    coop.run("anna", schemas.GrantCollectingLicense, member="bert", limit="100", advance_only=True)
+    assert len(coop.get_offer(anna=1, bert=1).methods) == 1
+    coop.run("bert", schemas.StopCollecting, member="cara")
+    coop.run("anna", schemas.RevokeCollectingLicense, member="bert")
+    assert coop.get_offer(anna=1, bert=1, cara=1) is None
+    with pytest.raises(InvalidInputError, match="cannot be paid together"):
+        coop.check_out(anna=1, bert=1)
+
+
+def test_short_payment_pays_others_first_and_a_second_one_is_due_back(coop: CollectingCoop) -> None:
+    cart = coop.check_out(bert=1, anna=2)
+    coop.import_transfer(cart, 3_000)
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["partly_paid", "paid"], 570)
+    coop.import_transfer(cart, 3_570)
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid", "paid"], -3_000)
+    coop.import_transfer(cart, -3_000)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 2_380)
+    assert coop.env.list_orders("bert", status="all")["total"] == 1, "the joint payment is no sale"
+
+
+def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, cara=1)
+    with pytest.raises(InvalidInputError, match="bert records this order's payments"):
+        coop.env.send_event("anna", cart.orders["anna"], "confirm_payment")
+    coop.import_transfer(cart, 3_570)
+    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=500)
+    coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=100, method="cash")
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refund_due", "paid"], -500)
+    assert coop.get_debt("anna") == 2_380
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.list_statuses(cart), coop.get_debt("anna"), coop.get_debt("cara")) == (["paid"] * 2, 1_880, 1_190)
+
+
+def test_buyer_who_also_pays_the_seller_gets_it_back_from_the_collector(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    coop.import_transfer(cart, 2_380)
+    coop.env.send_event("anna", cart.orders["anna"], "confirm_payment", amount_minor=1_190, method="cash")
+    coop.import_transfer(cart, -1_190)
+    assert (coop.list_statuses(cart), coop.get_balance(cart), coop.get_debt("anna")) == (["paid"] * 2, 0, 0)
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_buyer_pays_while_a_seller_is_away(coop: CollectingCoop, is_revoked: bool) -> None:
+    coop.env.net.offline.add("anna")
+    cart = coop.check_out(anna=2, cara=1)
+    coop.import_transfer(cart, 3_570)
+    assert coop.get_balance(cart) == 0
+    if is_revoked:
+        coop.run("anna", schemas.RevokeCollectingLicense, member="bert")
+    coop.switch_on("anna")
+    outcome = coop.view_as_buyer(cart.token)[0].status, coop.get_balance(cart), coop.get_debt("anna")
+    assert outcome == (("quoted", -2_380, 0) if is_revoked else ("accepted", 0, 2_380))
+
+
+def test_unpaid_orders_take_only_half_of_the_limit(coop: CollectingCoop) -> None:
+    coop.check_out(anna=4, bert=1)
+    paid, rejected = (coop.check_out(anna=2, bert=1) for _ in range(2))
+    assert coop.view_as_buyer(paid.token)[0].status == "ordered"
+    coop.import_transfer(paid, 3_570)
+    assert coop.view_as_buyer(paid.token)[0].status == "accepted"
+    coop.import_transfer(rejected, 1_500)
+    coop.env.send_event("anna", rejected.orders["anna"], "reject", reason="No")
+    assert (coop.get_balance(rejected), coop.get_debt("anna")) == (-310, 2_380)
+
+
+def test_seller_enforces_the_limit_until_the_money_arrives(coop: CollectingCoop) -> None:
+    coop.env.net.offline.add("anna")
+    carts = [coop.check_out(anna=5, bert=1) for _ in range(3)]
+    for cart in carts:
+        coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
+    coop.switch_on("anna")
+    assert sorted(map(coop.get_balance, carts)) == [-5_950, -5_950, 0]
+    assert (coop.get_debt("anna"), coop.get_offer(anna=5, bert=1)) == (5_950, None)
+    with pytest.raises(InvalidInputError, match=r"up to €59\.50"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="60")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="20")
+    coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="5", repayment=True)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    publish_all_accounts(coop.env.post)
+    (statement,) = coop.run("anna", GetStatement, period="2027-12")["statements"]
+    assert {row["kind"]: row["total"]["minor"] for row in statement["sections"]} == {"collected": 4_450, "fees": -298}
+    assert coop.get_debt("anna") == 4_450
+    coop.settle("2027-12")
+    assert coop.get_debt("anna") == 0
+
+
+def test_neither_side_can_deny_a_receipt(coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    coop.run("anna", schemas.RevokeCollectingLicense, member="bert")
+    monkeypatch.setattr(seller, "list_receipts", lambda _order: [])
+    coop.import_transfer(cart, 2_380)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="23.80")
+    assert [view.payment.status for view in coop.view_as_buyer(cart.token)] == ["paid"] * 2
+    assert coop.get_debt("anna") == 1_190
+
+
+@pytest.mark.parametrize("has_checkout", [False, True])
+def test_restored_collector_gets_the_payment_back_from_the_sellers(coop: CollectingCoop, has_checkout: bool) -> None:
+    if not has_checkout:
+        back_up(coop.env, "bert")
+    cart = coop.check_out(anna=2, cara=1)
+    if has_checkout:
+        back_up(coop.env, "bert")
+    coop.import_transfer(cart, 3_570)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    publish_all_accounts(coop.env.post)
+    before = coop.get_tables("bert", "2027")["accounts"]
+    restore(coop.env, "bert")
+    assert (coop.get_balance(cart), coop.get_debt("anna"), coop.get_debt("cara")) == (0, 1_190, 1_190)
+    coop.import_transfer(cart, 3_570)
+    assert (coop.get_balance(cart), coop.get_tables("bert", "2027")["accounts"]) == (0, before)
+
+
+def test_erasing_the_guest_keeps_the_debt_and_its_proof(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    coop.import_transfer(cart, 2_380)
+    assert "Gil" in coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
+    coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
+    coop.env.post.run_maintenance()
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="10")
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 190)
+    assert not coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
+
+
+def test_driver_collects_the_whole_cart_at_the_door(coop: CollectingCoop) -> None:
+    coop.run("bert", SetShippingMethod, name="van", fee_minor=0, currency="EUR")
+    coop.run("bert", AddPaymentMethod, method={"kind": "door"})
+    cart = coop.check_out("door", "van", anna=2, bert=1)
+    coop.env.send_event("anna", cart.orders["anna"], "shipment")
+    assert coop.env.send_event("anna", cart.orders["anna"], "invoice")["payment"]["account"] is None
+    assert [stop["to_collect"]["minor"] for stop in coop.run("bert", GetDeliveryList)["stops"]] == [3_570]
+    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
+    assert coop.list_statuses(cart) == ["paid"] * 2
+    assert ("Cash", 3_570) in coop.get_tables("bert", "2027")["payments"]
+
+
+async def test_one_card_payment_and_its_refund(coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_stripe(monkeypatch, coop.env.net["bert"].context.env.now_ms) as stripe:
+        coop.run("bert", AddPaymentMethod, method={"kind": "stripe"}, api_key=API_KEY)
+        cart = coop.check_out("stripe", anna=2, bert=1)
+        shop = CardShop(coop.env, stripe, member="bert")
+        await shop.pay()
+        assert (stripe.last_session["amount_total"], coop.list_statuses(cart)) == (3_570, ["paid"] * 2)
+        coop.env.send_event("anna", cart.orders["anna"], "cancel")
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+        assert coop.get_balance(cart) == -2_380, "until Stripe has confirmed it"
+        await shop.poll()
+        assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refunded", "paid"], 0)
