@@ -26,6 +26,7 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.discounts import DISCOUNT_CODE
 from coopnode.protocol.crypto.discount_codes import NONCE_BYTES, decrypt_terms, encrypt_terms
 from coopnode.protocol.decimals import round_half_up
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.bodies import QuoteLine, omit_fields
 from coopnode.protocol.orders.models import OrderState
@@ -40,6 +41,8 @@ from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
 CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
 MAX_CODE_SKUS = 100
+OFFLINE_GRACE_MS = 7 * DAY_MS
+"""A seller may be offline when a code expires. This is limited, because the buyer's site could backdate a request."""
 UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
 _META_PREFIX = "discount_code/"
 _Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
@@ -92,14 +95,26 @@ def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
 
 
 def apply_code(
-    seller: SellerTerms, key: bytes, lines: Sequence[QuoteLine], currency: str, *, can_mark_down: bool = True
+    seller: SellerTerms,
+    key: bytes,
+    lines: Sequence[QuoteLine],
+    currency: str,
+    *,
+    can_mark_down: bool = True,
+    requested_ms: int | None = None,
 ) -> tuple[str, tuple[QuoteLine, ...]]:
-    """Return the code, and the lines with its discount. Raises InvalidInputError if it does not apply."""
+    """Return the code, and the lines with its discount. Raises InvalidInputError if it does not apply.
+
+    A code that has expired since *requested_ms* still applies for `OFFLINE_GRACE_MS`.
+    """
     terms = find_terms(seller, key)
     if terms is None:
         raise InvalidInputError(UNKNOWN_CODE)
     priced = compute_total(list_quoted_lines(lines)).lines
-    _check_terms(terms, sum_toward_minimum(seller, list_quoted_lines(lines)), currency, seller.now_ms)
+    at_ms = seller.now_ms
+    if requested_ms is not None and terms.until_ms <= at_ms < terms.until_ms + OFFLINE_GRACE_MS:
+        at_ms = requested_ms
+    _check_terms(terms, sum_toward_minimum(seller, list_quoted_lines(lines)), currency, at_ms)
     if terms.skus and not any(terms.covers(line["sku"]) for line in lines):
         raise InvalidInputError("The code {name} is for other products of this shop.", name=terms.code)
     is_before_tax = has_net_amounts(seller) if terms.amount_minor else can_mark_down

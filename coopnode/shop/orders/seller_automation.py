@@ -52,7 +52,7 @@ from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, alloc
 from coopnode.shop.orders.quotes import SOLD_OUT, QuoteDraft
 from coopnode.shop.payments import details_email, joint, providers, revocation, withheld_details
 from coopnode.shop.payments import methods as payment_methods
-from coopnode.shop.payments.status import is_entered_by_seller, is_on_account
+from coopnode.shop.payments.status import is_entered_by_seller, is_on_account, iter_events
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.taxes.decision import find_tax_country
 from coopnode.shop.taxes.held_orders import lacks_tax, require_tax
@@ -278,9 +278,17 @@ def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState,
     key = (order.request or {}).get("discount_key")
     if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
         return {}
+    *_earlier, request = iter_events(order, OrderEventKind.REQUEST_QUOTE)
     try:
         require_confirmed(tx, codes.find_terms(terms, key))
-        code, lines = codes.apply_code(terms, key, draft.lines, draft.currency, can_mark_down=can_mark_down(order))
+        code, lines = codes.apply_code(
+            terms,
+            key,
+            draft.lines,
+            draft.currency,
+            can_mark_down=can_mark_down(order),
+            requested_ms=request.message.sent_at_ms,
+        )
     except InvalidInputError:
         return {"text": automatic_texts.CODE_NOT_APPLIED}
     return {"discount_code": code, "lines": list(lines)}
