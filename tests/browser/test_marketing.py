@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from playwright.async_api import Page, expect
 
@@ -42,7 +43,8 @@ async def test_member_starts_a_campaign_and_proposes_an_advertisement(page: Page
         await expect(page.get_by_role("button", name="Print")).to_be_visible()
         await check_page(page, "campaign-poster")
         assert (await page.pdf(format="Letter")).count(b"/Type /Page\n") == 1
-        await page.goto(read_qr_code(await page.locator(".poster").screenshot()))
+        link = read_qr_code(await page.locator(".poster").screenshot())
+        await page.goto(shop.url + urlsplit(link).path)  # The members' public addresses are made up.
         await check_page(page, "campaign")
         await page.get_by_role("button", name="Add to cart").click()
         await expect(page.locator("button.added")).to_be_visible()

@@ -49,6 +49,19 @@ def get_home_site(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, se
     return catalog.get_or_compute(f"home_site {seller_id.hex()}", find) or here
 
 
+def get_printable_url(tx: Transaction, node: NodeRuntime, catalog: CatalogReader) -> str:
+    """Return this site's URL or, if passersby cannot open that, the public site of a member, preferably a relay."""
+    own_url = get_site_url(node)
+    if classify_url(own_url) is AddressKind.PUBLIC:
+        return own_url
+    members = (*list_relays(get_contact(tx, node.context.member_id)), *sorted(node.context.require_state().current))
+    for member_id in filter(catalog.visibility.shows_member, members):
+        url = _find_site(get_contact(tx, member_id), own_url)
+        if url and classify_url(url) is AddressKind.PUBLIC:
+            return url
+    return own_url
+
+
 def _find_site(contact: SignedStatement | None, own_url: str) -> str | None:
     """Return the first of a member's addresses that a visitor of *own_url* can open."""
     if contact is None:

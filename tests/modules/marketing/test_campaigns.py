@@ -67,8 +67,9 @@ def get_results(env: OrderEnvironment, name: str) -> list[tuple[int, int, int]]:
     return [(row["order_count"], row["total"]["minor"], row["discount"]["minor"]) for row in rows]
 
 
+@pytest.mark.parametrize(("days_offline", "sales"), [(3, [(1, 1_900, 100)]), (10, [])])
 async def test_link_applies_the_code_at_participants_only_while_they_are_offline(
-    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, days_offline: int, sales: list[tuple[int, int, int]]
 ) -> None:
     monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
     campaign = get_campaign(env)
@@ -92,9 +93,10 @@ async def test_link_applies_the_code_at_participants_only_while_they_are_offline
         assert campaign["code"] in (await guest.page("/cart")).text
     env.net.stop("bert")
     env.net.start("bert")
+    env.net.clock.tick(days_offline * 24 * 60)  # The campaign ends on the second day.
     env.post.retry_now("bert")
     env.post.deliver_all()
-    assert [get_results(env, name) for name in ALL_YES] == [[(1, 1_900, 100)], [(1, 700, 300)], []]
+    assert [get_results(env, name) for name in ALL_YES] == [sales, [(1, 700, 300)], []]
 
 
 async def test_api_lists_the_code_and_takes_it_at_checkout(env: OrderEnvironment) -> None:
@@ -223,3 +225,11 @@ async def test_pages_survive_hostile_content_and_terms(env: OrderEnvironment) ->
             for page in ("{path}/offers", "{path}/poster", "/admin{path}", "/admin/campaigns"):
                 parse_page(await admin.get(page.format(**campaign)))
             assert (await node.get(f"/promotions/{campaign['id']}/image")).status == 404
+
+
+async def test_poster_of_a_shop_behind_a_router_names_a_public_site(env: OrderEnvironment) -> None:
+    for name in ("anna", "bert"):
+        env.net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
+    env.net.run_operation("cara", lambda tx, context: context.publish_contact(tx, ["https://cara.example"]))
+    async with serve_member(env.net) as node:
+        assert "https://cara.example/campaigns" in parse_page(await node.get("/campaigns/Harvest/poster")).text

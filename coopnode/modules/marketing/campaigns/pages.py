@@ -12,10 +12,10 @@ from coopnode.common.schemas import Json
 from coopnode.modules.marketing.campaigns.schemas import CampaignSchema
 from coopnode.modules.marketing.campaigns.service import CampaignReader
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.server.api.catalog import get_site_url
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pages.cart import remember_campaign
+from coopnode.shop.products.home_sites import get_printable_url
 from coopnode.shop.products.pages.catalog import format_listing_card
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import render_page
@@ -65,12 +65,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return await render_page(node, request, "shop/campaign.html", build, cacheable=True)
 
     async def show_poster(request: web.Request) -> web.Response:
-        """Show a sheet to print, whose QR code leads to the campaign on this site."""
+        """Show a sheet to print, whose QR code leads to the campaign."""
         campaign = await node.read(load_campaign, request)
 
-        def build(_tx: Transaction, _catalog: CatalogReader) -> Json:
-            qr_code = Markup(render_qr_svg(get_site_url(node) + campaign.path))  # noqa: S704 - contains only paths
-            return {"campaign": campaign, "qr_code": qr_code}
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            site_url = get_printable_url(tx, node, catalog)
+            qr_code = Markup(render_qr_svg(site_url + campaign.path))  # noqa: S704 - contains only paths
+            return {"campaign": campaign, "qr_code": qr_code, "site_url": site_url}
 
         return await render_page(node, request, "shop/campaign_poster.html", build, cacheable=True)
 
