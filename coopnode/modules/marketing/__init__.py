@@ -8,7 +8,7 @@ MODULE = Module(
     title=Message("Joint marketing"),
     description=Message("Run campaigns with other members, and give contributors a place to advertise."),
     operations={"campaigns.operations": ["campaign"], "advertisements.operations": ["advertisement"]},
-    subcommands={"coop campaign": "cli:campaign", "coop advertisement": "cli:advertisement"},
+    subcommands={"discount campaign": "cli:campaign", "treasury advertisement": "cli:advertisement"},
     admin_routes={"campaigns.admin": ["/admin/campaigns"], "advertisements.admin": ["/admin/advertisements"]},
     menu=[
         MenuEntry(

@@ -1,4 +1,4 @@
-"""The `coopnode coop campaign` and `coopnode coop advertisement` commands."""
+"""The `coopnode discount campaign` and `coopnode treasury advertisement` commands."""
 
 from __future__ import annotations
 
@@ -6,13 +6,11 @@ from typing import IO, Any
 
 import click
 
-from coopnode.common.image_processing import read_photo
 from coopnode.modules.marketing.advertisements import rpc_schemas as advertisements
 from coopnode.modules.marketing.campaigns import rpc_schemas as campaigns
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
-from coopnode.node.storage.image_store import MB, ImageStore
 
 _PROPOSED = "Proposed. Members vote with `coopnode vote cast {result.id:.8} yes`."
 _first_day_option = click.option("--from", "first_day", default="", help="First day. Default: today.")
@@ -20,23 +18,28 @@ _last_day_option = click.option("--until", "last_day", required=True, help="Last
 
 
 @click.group()
-@with_examples("coopnode coop campaign list", "coopnode coop campaign join 'Harvest week' --percent 10 --sku flour")
+@with_examples(
+    "coopnode discount campaign list", "coopnode discount campaign join 'Harvest week' --percent 10 --sku flour"
+)
 def campaign() -> None:
     """Run campaigns with one discount code for several shops."""
 
 
 @click.group()
-@with_examples("coopnode coop advertisement list")
+@with_examples("coopnode treasury advertisement list")
 def advertisement() -> None:
     """Give contributors a place to advertise, by vote."""
 
 
 def _store_image(state: CliContext, file: IO[bytes]) -> str:
+    from coopnode.common.image_processing import read_photo
+    from coopnode.node.storage.image_store import MB, ImageStore
+
     store = ImageStore(state.data_dir.images, max_own_bytes=state.load_config().max_own_images_mb * MB)
     return store.add_own_image(read_photo(file)).hex()
 
 
-@add_command(campaign, "add", "'Harvest week' --until 2027-10-31 --image harvest.jpg")
+@add_command(campaign, "add", "coopnode discount campaign add 'Harvest week' --until 2027-10-31 --image harvest.jpg")
 @click.argument("title")
 @_first_day_option
 @_last_day_option
@@ -48,11 +51,13 @@ def add_campaign(state: CliContext, /, image: IO[bytes] | None, **fields: Any) -
     request = campaigns.AddCampaign(image=_store_image(state, image) if image else "", **fields)
     result = state.execute_and_broadcast(request)
     output.exit_if_json(result)
-    output.print_line(f"Started at {result.path}. Add your offer with `coopnode coop campaign join {result.code}`.")
+    output.print_line(f"Started at {result.path}. Add your offer with `coopnode discount campaign join {result.code}`.")
 
 
 @add_command(
-    advertisement, "add", "3fa85f64 'Loans for farms' --url https://bank.example --image bank.png --until 2027-10-31"
+    advertisement,
+    "add",
+    "coopnode treasury advertisement add 3fa85f64 Loans --url https://bank.example --image bank.png --until 2027-10-31",
 )
 @click.argument("contribution")
 @click.argument("title")
@@ -75,7 +80,7 @@ def _print_campaigns(result: campaigns.CampaignList) -> None:
             (view.id[:8], view.code, view.title, view.first_day, view.last_day, len(view.offers))
             for view in result.campaigns
         ],
-        empty="No campaigns yet. Start one with `coopnode coop campaign add`.",
+        empty="No campaigns yet. Start one with `coopnode discount campaign add`.",
     )
 
 
@@ -120,19 +125,43 @@ def _print_advertisements(result: advertisements.AdvertisementList) -> None:
     )
 
 
-add_operation(campaign, campaigns.ListCampaigns, _print_campaigns)
-add_operation(campaign, campaigns.GetCampaign, _print_report, "'Harvest week'")
+add_operation(campaign, campaigns.ListCampaigns, _print_campaigns, "coopnode discount campaign list")
+add_operation(campaign, campaigns.GetCampaign, _print_report, "coopnode discount campaign show 'Harvest week'")
 add_operation(
     campaign,
     campaigns.JoinCampaign,
     "Your shop honors the code {result.code}.",
-    "'Harvest week' --percent 10 --sku flour",
+    "coopnode discount campaign join 'Harvest week' --percent 10 --sku flour",
     broadcast=True,
 )
-add_operation(campaign, campaigns.LeaveCampaign, "Left '{campaign}'.", "'Harvest week'", broadcast=True)
 add_operation(
-    campaign, campaigns.ProposeCampaign, _PROPOSED, "'Harvest week' --budget 150 --to 'Print shop'", broadcast=True
+    campaign,
+    campaigns.LeaveCampaign,
+    "Left '{campaign}'.",
+    "coopnode discount campaign leave 'Harvest week'",
+    broadcast=True,
 )
-add_operation(advertisement, advertisements.ListAdvertisements, _print_advertisements)
-add_operation(advertisement, advertisements.StopAdvertisement, _PROPOSED, "9c1185a5", broadcast=True)
-add_operation(advertisement, advertisements.RemoveAdvertisement, "Removed.", "9c1185a5", broadcast=True)
+add_operation(
+    campaign,
+    campaigns.ProposeCampaign,
+    _PROPOSED,
+    "coopnode discount campaign propose 'Harvest week' --budget 150 --to 'Print shop'",
+    broadcast=True,
+)
+add_operation(
+    advertisement, advertisements.ListAdvertisements, _print_advertisements, "coopnode treasury advertisement list"
+)
+add_operation(
+    advertisement,
+    advertisements.StopAdvertisement,
+    _PROPOSED,
+    "coopnode treasury advertisement stop 9c1185a5",
+    broadcast=True,
+)
+add_operation(
+    advertisement,
+    advertisements.RemoveAdvertisement,
+    "Removed.",
+    "coopnode treasury advertisement remove 9c1185a5",
+    broadcast=True,
+)

@@ -8,6 +8,7 @@ import click
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.cli import output
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.node.cli.option_types import CURRENCY
@@ -125,3 +126,4 @@ add_operation(discount, rpc_schemas.ListDiscountCodes, _print_codes, name="list-
 add_operation(discount, rpc_schemas.RemoveDiscountCode, "Removed the code {result.code}.", "SPRING", name="remove-code")
 add_operation(discount, rpc_schemas.ListDiscounts, _print_discounts)
 add_operation(discount, rpc_schemas.RemoveDiscount, "Removed '{name}'.", "'Among neighbors'")
+add_subcommands(discount)

@@ -8,6 +8,7 @@ from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.cli import output
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.context import CliContext, add_command, pass_state, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.node.cli.option_types import CURRENCY
@@ -244,3 +245,4 @@ add_operation(
     "Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.",
     "Mill Bakery 2026-12",
 )
+add_subcommands(treasury)
