@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import signal
 import time
-from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
+from typing import TYPE_CHECKING
 
 import click
 
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node.cli import output
 from coopnode.node.cli.context import with_examples
+
+if TYPE_CHECKING:
+    from coopnode.demo.steps import DemoScenario
 
 
 @click.command()
@@ -45,27 +48,25 @@ def demo(directory: Path | None, country: str, *, once: bool) -> None:
         try:
             output.print_line(f"Five shops in {scenario.path}:")
             scenario.run()
-            output.print_table(
-                (">seconds", "step"), [(f"{elapsed_s:.2f}", name) for name, elapsed_s in scenario.timings]
-            )
             if once:
                 output.print_line("All checks passed.")
                 return
-            _wait_for_interrupt(scenario.check_alive, scenario.print_new_emails)
+            _wait_for_interrupt(scenario)
         except DemoFailedError as error:
             raise click.ClickException(sanitize_text(str(error))) from error
         finally:
             scenario.stop()
 
 
-def _wait_for_interrupt(check_alive: Callable[[], None], print_emails: Callable[[], None]) -> None:
-    """Wait for Ctrl-C or for a node to exit."""
+def _wait_for_interrupt(scenario: DemoScenario) -> None:
+    """Print the links, then emails and stopped shops, until Ctrl-C."""
     try:
-        output.print_line("Emails to buyers, such as sign-in links, are not sent but printed here.")
-        output.print_line("Open one of the URLs above in a browser. Ctrl-C stops all five nodes.")
+        output.print_line("Emails to buyers are not sent but printed here. Ctrl-C stops all five nodes.")
+        scenario.print_new_emails()
+        scenario.print_links()
         while True:
-            check_alive()
-            print_emails()
+            scenario.print_stopped_shops()
+            scenario.print_new_emails()
             time.sleep(0.2)
     except KeyboardInterrupt:
         output.print_line("Stopping the five nodes.")

@@ -61,14 +61,20 @@ def sign_in(buyers: Iterable[DemoBuyer], mail_server: DemoMailServer) -> None:
     waiting = {buyer.email: buyer for buyer in buyers}
     for buyer in waiting.values():
         buyer.open("/account/sign-in", {"email": buyer.email})
+    other_emails = []
     while waiting:
         try:
             email = mail_server.inbox.get(timeout=_TIMEOUT_S)
         except queue.Empty:
             raise DemoFailedError(f"No sign-in link was sent to {min(waiting)}.") from None
+        if email["To"] not in waiting:  # A visitor may already be shopping.
+            other_emails.append(email)
+            continue
         body = email.get_body(("plain",))
         if body is not None and (link := re.search(r"/account/sign-in/\S+", body.get_content())):
             waiting.pop(email["To"]).open(link[0], {})
+    for email in other_emails:
+        mail_server.inbox.put(email)
 
 
 def register_company(approver: DemoBuyer, requester: DemoBuyer, supplier: DemoNode) -> None:

@@ -24,6 +24,7 @@ from coopnode.demo.countries import DemoCountry
 from coopnode.demo.shops import DemoShop
 from coopnode.node.cli.rpc_client import RpcClient
 from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.runtime.rpc_schemas import CreateLoginLink
 from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
 
 STOP_TIMEOUT_S = 10
@@ -50,6 +51,9 @@ class DemoNode:
     def start(self) -> None:
         """Start the process. `get_client` returns a client once it is ready."""
         command = [sys.executable, "-m", "coopnode", "--home", str(self.data_dir.path), "run", "--with-stdin"]
+        if self.url:  # A restarted node keeps the address that has been printed.
+            command += ["--port", str(urlsplit(self.url).port)]
+        self._client = None
         # This process's settings must not apply to the five nodes.
         environment = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
         with self._log_path.open("ab") as log:
@@ -70,9 +74,18 @@ class DemoNode:
             self.url = client.runtime_info.url
         return self._client
 
+    @property
+    def has_exited(self) -> bool:
+        """Whether the process has ended without being waited for."""
+        return self._process is not None and self._process.poll() is not None
+
+    def create_login_url(self, path: str) -> str:
+        """Return a link that logs in as the owner and opens a page. It lasts for days, like an invitation."""
+        return f"{self.execute(CreateLoginLink(is_invitation=True)).urls[0]}?next={path}"
+
     def check_alive(self) -> None:
         """Raise DemoFailedError if the process has exited."""
-        if self._process is not None and self._process.poll() is not None:
+        if self.has_exited:
             raise DemoFailedError(
                 f"The node of '{self.shop.name}' has exited. Last line of {self._log_path}: "
                 f"{self._read_last_log_line()}"

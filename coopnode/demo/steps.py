@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -17,13 +19,21 @@ from urllib.parse import quote
 import msgspec
 
 from coopnode.common.money import format_amount
-from coopnode.demo import company
+from coopnode.demo import company, cooperation
 from coopnode.demo.business import set_up_business
 from coopnode.demo.countries import DemoCountry
 from coopnode.demo.illustrations import render_common_illustrations
 from coopnode.demo.images import finish_products
 from coopnode.demo.mail_server import DemoMailServer
-from coopnode.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, has_accepted_all, place_past_orders
+from coopnode.demo.orders import (
+    PAST_ORDERS,
+    build_order,
+    fill_pickup_day,
+    fulfill_past_orders,
+    has_accepted_all,
+    order_for_pickup,
+    place_past_orders,
+)
 from coopnode.demo.processes import DemoFailedError, DemoNode
 from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.modules.shopping.cli import print_plan
@@ -40,10 +50,12 @@ from coopnode.node.governance.members.rpc_schemas import AttestMember, CreateCoo
 from coopnode.node.governance.rpc_schemas import (
     CastBallot,
     CreateProposal,
+    ElectEffect,
     GetPolicyParameter,
     MedianEffect,
     SetPolicyEffect,
 )
+from coopnode.node.inventory.rpc_schemas import ListInventory
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.runtime.setup.new_node import create_node
 from coopnode.protocol.durations import DAY_MS
@@ -71,7 +83,10 @@ STOREFRONT_QUERIES = ("city tyre", "LED lamp", "oat flakes")
 """Searches for the storefront's products."""
 COMMISSION_BP = 800
 ENTRY_SHOP = "mill"
-"""The shop whose node is queried for other shops' products."""
+"""The shop whose node is queried for other shops' products, and which the visitor runs."""
+STOPPED_SHOP = "household"
+OPEN_PROPOSAL_TITLE = "Shall we share a stall at the Saturday market?"
+OPEN_PROPOSAL_TEXT = "Each shop would staff it every fifth week, and sell the products of all five."
 
 
 @dataclass(slots=True)
@@ -85,6 +100,9 @@ class DemoScenario:
     timings: list[tuple[str, float]] = field(default_factory=list)
     roots: dict[str, str] = field(default_factory=dict)
     """The root hash of each member's catalog, as reported by its own node."""
+    sights: dict[str, str] = field(default_factory=dict)
+    """The addresses of pages worth a visit, by what they show."""
+    open_proposal: str = ""
 
     def run(self) -> None:
         """Run all steps. Raises DemoFailedError if a check fails."""
@@ -96,14 +114,17 @@ class DemoScenario:
         self._import_inventory()
         self._set_up_shops()
         self._wait_for_convergence()
+        output.print_line(f"Shop now, while the rest fills in: {self._get_node(ENTRY_SHOP).url}")
         self._search_catalog()
         self._create_storefront()
         self._plan_trip()
         self._add_past_orders()
         self._order_as_guest()
         self._set_up_company()
-        self._vote_on_fee()
-        self.timings.append(("total", time.monotonic() - started))
+        self._hold_votes()
+        self._add_cooperation()
+        self._stop_one_shop()
+        output.print_line(f"{time.monotonic() - started:6.2f} s  in total")
 
     def stop(self) -> None:
         """Stop all node processes."""
@@ -112,6 +133,27 @@ class DemoScenario:
         for node in self.nodes:
             node.wait_until_stopped()
         self.mail_server.stop()
+
+    def print_links(self) -> None:
+        """Print what there is to see and do, ending with a link for each role."""
+        node = self._get_node(ENTRY_SHOP)
+        output.print_line()
+        output.print_lines(f"See {name}: {url}" for name, url in self.sights.items())
+        stop = [sys.executable, "-m", "coopnode", "--home", str(self.path / STOPPED_SHOP), "stop"]
+        output.print_line(f"Stop one shop, and the others go on: {shlex.join(stop)}")
+        output.print_line()
+        output.print_line(f"Shop as a buyer: {node.url}")
+        output.print_line(f"Run a shop:      {node.create_login_url('/admin')}")
+        output.print_line(f"Vote:            {node.create_login_url(f'/votes/{self.open_proposal}')}")
+
+    def print_stopped_shops(self) -> None:
+        """Name the shops that have stopped since the last call."""
+        for node in self.nodes:
+            if node.has_exited:
+                node.wait_until_stopped()
+                output.print_line(
+                    f"{node.shop.name} has stopped; its log is in {node.data_dir.path}. The others go on."
+                )
 
     def print_new_emails(self) -> None:
         """Print the emails that the shops have sent to buyers since the last call."""
@@ -186,7 +228,7 @@ class DemoScenario:
         output.print_line("  Every node holds the same copy of each shop's catalog.")
 
     def _search_catalog(self) -> None:
-        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        entry_node = self._get_node(ENTRY_SHOP)
         query = self.country.reword(SEARCH_QUERY)
         with self._timed_step("searched on a node that sells none of the results"):
             results = entry_node.execute(SearchListings(query, limit=5))
@@ -205,8 +247,8 @@ class DemoScenario:
 
     def _create_storefront(self) -> None:
         """Let one shop show other shops' products for a commission."""
-        curator = next(node for node in self.nodes if node.shop.dir_name == CURATOR_SHOP)
-        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        curator = self._get_node(CURATOR_SHOP)
+        entry_node = self._get_node(ENTRY_SHOP)
         with self._timed_step("a storefront with products of three sellers"):
             for node in self.nodes:
                 node.execute(GrantLicense(commission_bp=COMMISSION_BP))
@@ -233,7 +275,7 @@ class DemoScenario:
         )
 
     def _plan_trip(self) -> None:
-        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        entry_node = self._get_node(ENTRY_SHOP)
         with self._timed_step("a shopping list planned as a trip"):
             plan = entry_node.execute(
                 PlanShoppingTrip(text="\n".join(self._shopping_list), near=self.country.center)
@@ -253,7 +295,7 @@ class DemoScenario:
 
     def _order_as_guest(self) -> None:
         """Order the demo's shopping list from several sellers in one guest checkout on a single shop's site."""
-        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        entry_node = self._get_node(ENTRY_SHOP)
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             shopping_list = ListMatchRequest(text="\n".join(self._shopping_list), near=self.country.center)
             lines = entry_node.post(SHOPPING_LIST_MATCH, shopping_list).lines
@@ -281,9 +323,8 @@ class DemoScenario:
 
     def _set_up_company(self) -> None:
         """Give a company a trade account with a contract price, and leave a request for its approver."""
-        nodes = {node.shop.dir_name: node for node in self.nodes}
-        home = nodes[company.HOME_SHOP]
-        supplier = nodes[company.SUPPLIER_SHOP]
+        home = self._get_node(company.HOME_SHOP)
+        supplier = self._get_node(company.SUPPLIER_SHOP)
         approver, requester = (company.DemoBuyer(home, email) for email in (company.APPROVER, company.REQUESTER))
         currency = self.country.currency
         price = format_amount(company.CONTRACT_PRICE_MINOR, currency)
@@ -311,7 +352,8 @@ class DemoScenario:
         ]
         output.print_table(("email", "role"), users)
 
-    def _vote_on_fee(self) -> None:
+    def _hold_votes(self) -> None:
+        """Decide the fee, adopt a badge and elect a steward for the brand."""
         with self._timed_step(
             f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
@@ -322,11 +364,17 @@ class DemoScenario:
             criterion = self.nodes[0].execute(
                 CreateProposal(CRITERION_TITLE, effect=effect, window_ms=self._get_voting_period_ms())
             )
-            paths = [f"/api/v1/proposals/{entry.id}" for entry in (proposal, criterion)]
+            steward = self._get_node(ENTRY_SHOP)
+            candidacy = ElectEffect("steward", [steward.member], 365 * DAY_MS)
+            election = steward.execute(
+                CreateProposal("A steward for our brand", effect=candidacy, window_ms=self._get_voting_period_ms())
+            )
+            paths = [f"/api/v1/proposals/{entry.id}" for entry in (proposal, criterion, election)]
             self._wait_for_all_nodes("nodes where the votes are open", partial(self._has_state, paths, "open"))
             for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
                 node.execute(CastBallot(proposal.id, fee_bp))
                 node.execute(CastBallot(criterion.id, "yes"))
+                node.execute(CastBallot(election.id, "1"))
             self._wait_for_all_nodes("nodes where the results are final", partial(self._has_state, paths, "enacted"))
         self._attest_local_producers()
         fees = [node.execute(GetPolicyParameter("fee_bp")) for node in self.nodes]
@@ -346,7 +394,44 @@ class DemoScenario:
         for attester, subject in ((garden, mill), (hardware, mill), (mill, garden)):
             attester.execute(AttestMember(subject.member, "local", until_ms))
 
+    def _add_cooperation(self) -> None:
+        mill, hardware, garden, *_ = self.nodes
+        with self._timed_step("a brand, a goal room, a group buy and a day's orders"):
+            self.sights |= {
+                "the co-op's brand": cooperation.create_brand(mill, mill, garden),
+                "a buyer's goal room": cooperation.open_goal_room(mill, garden, hardware),
+                "a group buy (after login)": cooperation.start_group_buy(mill, hardware),
+                "a day's orders (after login)": fill_pickup_day(mill),
+            }
+
+    def _stop_one_shop(self) -> None:
+        """Show that searching, ordering and voting go on without one of the shops, which then catches up."""
+        stopped = self._get_node(STOPPED_SHOP)
+        mill, hardware, garden, *_ = self.nodes
+        with self._timed_step(f"{stopped.shop.name} stopped: the others show its products, sell and open a vote"):
+            stopped.request_stop()
+            stopped.wait_until_stopped()
+            page = mill.get_required(f"/api/v1/listings?seller={stopped.member}")
+            require_condition(bool(page["listings"]), "the stopped shop's products are gone")
+            product = hardware.execute(ListInventory(limit=1, sort="-stock")).listings[0]
+            checkout = order_for_pickup(mill, hardware, [product.sku], "Jon Steiner")
+            self._wait_until(
+                "order accepted", [partial(_is_accepted, mill, checkout.access_token, checkout.orders[0].id)]
+            )
+            proposal = CreateProposal(OPEN_PROPOSAL_TITLE, OPEN_PROPOSAL_TEXT, window_ms=7 * DAY_MS)
+            self.open_proposal = garden.execute(proposal).id
+            is_open = partial(self._has_state, [f"/api/v1/proposals/{self.open_proposal}"], "open")
+            self._wait_until("nodes where the vote is open", [partial(is_open, node) for node in (garden, hardware)])
+            garden.execute(CastBallot(self.open_proposal, "yes"))
+            hardware.execute(CastBallot(self.open_proposal, "no", "Saturday is our busiest day."))
+        with self._timed_step(f"{stopped.shop.name} started again and caught up"):
+            stopped.start()
+            self._wait_for_all_nodes("nodes up to date", lambda node: node.get_client() is not None and is_open(node))
+
     # Helpers
+
+    def _get_node(self, dir_name: str) -> DemoNode:
+        return next(node for node in self.nodes if node.shop.dir_name == dir_name)
 
     @property
     def _shopping_list(self) -> list[str]:

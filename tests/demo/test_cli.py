@@ -6,19 +6,27 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
 import signal
+import subprocess
+import sys
 from collections.abc import Iterator
 from itertools import takewhile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner
 
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.errors import NodeError
-from coopnode.demo import data_dir
+from coopnode.demo import cooperation, data_dir
+from coopnode.demo.company import DemoBuyer
 from coopnode.demo.countries import SWITZERLAND
+from coopnode.demo.orders import DAY_CUSTOMERS
 from coopnode.demo.shops import SHOPS, get_stock_files
+from coopnode.demo.steps import OPEN_PROPOSAL_TITLE
 from coopnode.node.cli import main
 from tests.support.cli_runner import wait_for_exit, wait_until
 from tests.support.demo import start_demo
@@ -54,6 +62,36 @@ def pids() -> Iterator[list[int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
+def visit_links(lines: Iterator[str], directory: Path) -> None:
+    """Stop a shop as the demo suggests, then follow its links and open the live view."""
+    printed = dict[str, str]()
+    while "Vote" not in printed:
+        label, _, value = next(lines).partition(": ")
+        printed[label] = value.strip()
+    assert list(printed)[-3:] == ["Shop as a buyer", "Run a shop", "Vote"]
+    subprocess.run(shlex.split(printed["Stop one shop, and the others go on"]), check=True)
+    assert any("Household and Electrical has stopped" in line for line in lines)
+
+    site = printed["Shop as a buyer"]
+    visitor = DemoBuyer(Mock(url=site), "")
+    assert "/admin/orders" in visitor.submit(printed["Run a shop"].removeprefix(site), "/login")
+    ballot = visitor.submit(printed["Vote"].removeprefix(site), "/login")
+    assert OPEN_PROPOSAL_TITLE in ballot
+    assert 'value="yes"' in ballot
+    sights = [url for label, url in printed.items() if label.startswith("See ")]
+    texts = (cooperation.BRAND_NAME, cooperation.ROOM_TITLE, cooperation.GROUP_BUY_TITLE, DAY_CUSTOMERS[0])
+    for url, text in zip(sights, texts, strict=True):
+        assert text in visitor.open(url.removeprefix(site)), url
+
+    watch = [sys.executable, "-u", "-m", "coopnode", "--home", str(directory / "mill"), "status", "--watch"]
+    with subprocess.Popen(watch, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        view = process.stdout.readline()
+        process.terminate()
+    assert re.search(f"Peers: .*Garden and Seeds.*Listings: .* changed .*Orders: .*{DAY_CUSTOMERS[-1]}", view)
+    assert OPEN_PROPOSAL_TITLE in view
+
+
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)
@@ -71,7 +109,10 @@ def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, p
     assert all(map(has_exited, pids))
     pids.extend(read_node_pids(directory))
     assert len(pids) == 10
-    second.send_signal(signal.SIGINT)
+    try:
+        visit_links(second.stdout, directory)
+    finally:
+        second.send_signal(signal.SIGINT)
     assert wait_for_exit(second)[0] == 0
     assert all(map(has_exited, pids))
 
