@@ -36,6 +36,7 @@ from coopnode.demo.orders import (
 )
 from coopnode.demo.processes import DemoFailedError, DemoNode
 from coopnode.demo.shops import SHOPS, get_stock_files
+from coopnode.modules.marketing.campaigns.rpc_schemas import ListCampaigns, ProposeCampaign
 from coopnode.modules.shopping.cli import print_plan
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH
 from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
@@ -67,7 +68,7 @@ from coopnode.shop.orders.schemas import CustomerInput, PostalAddress
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0
 POLL_INTERVAL_S = 0.05
-MIN_VOTING_PERIOD_MS = 4_000
+MIN_VOTING_PERIOD_MS = 6_000
 """Minimum voting period; extended on slow machines."""
 PROPOSAL_TITLE = "What fee on our sales should fund the network?"
 CRITERION_TITLE = "A badge for local producers"
@@ -98,8 +99,6 @@ class DemoScenario:
     mail_server: DemoMailServer = field(default_factory=DemoMailServer)
     nodes: list[DemoNode] = field(default_factory=list)
     timings: list[tuple[str, float]] = field(default_factory=list)
-    roots: dict[str, str] = field(default_factory=dict)
-    """The root hash of each member's catalog, as reported by its own node."""
     sights: dict[str, str] = field(default_factory=dict)
     """The addresses of pages worth a visit, by what they show."""
     open_proposal: str = ""
@@ -121,6 +120,7 @@ class DemoScenario:
         self._add_past_orders()
         self._order_as_guest()
         self._set_up_company()
+        self._run_campaign()
         self._hold_votes()
         self._add_cooperation()
         self._stop_one_shop()
@@ -352,8 +352,17 @@ class DemoScenario:
         ]
         output.print_table(("email", "role"), users)
 
+    def _run_campaign(self) -> None:
+        with self._timed_step("a campaign that all shops have joined"):
+            self.sights["a joint campaign"] = cooperation.start_campaign(self._get_node(ENTRY_SHOP))
+            self._wait_for_all_nodes(
+                "nodes with the campaign", lambda node: bool(node.execute(ListCampaigns()).campaigns)
+            )
+            for node in self.nodes:
+                cooperation.join_campaign(node)
+
     def _hold_votes(self) -> None:
-        """Decide the fee, adopt a badge and elect a steward for the brand."""
+        """Decide the fee, adopt a badge, elect a steward for the brand and put the campaign on every home page."""
         with self._timed_step(
             f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
@@ -369,12 +378,15 @@ class DemoScenario:
             election = steward.execute(
                 CreateProposal("A steward for our brand", effect=candidacy, window_ms=self._get_voting_period_ms())
             )
-            paths = [f"/api/v1/proposals/{entry.id}" for entry in (proposal, criterion, election)]
+            period = f"{self._get_voting_period_ms() // 1_000}s"
+            campaign = steward.execute(ProposeCampaign(cooperation.CAMPAIGN_TITLE, closes=period))
+            paths = [f"/api/v1/proposals/{entry.id}" for entry in (proposal, criterion, election, campaign)]
             self._wait_for_all_nodes("nodes where the votes are open", partial(self._has_state, paths, "open"))
             for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
                 node.execute(CastBallot(proposal.id, fee_bp))
                 node.execute(CastBallot(criterion.id, "yes"))
                 node.execute(CastBallot(election.id, "1"))
+                node.execute(CastBallot(campaign.id, "yes"))
             self._wait_for_all_nodes("nodes where the results are final", partial(self._has_state, paths, "enacted"))
         self._attest_local_producers()
         fees = [node.execute(GetPolicyParameter("fee_bp")) for node in self.nodes]
@@ -444,8 +456,7 @@ class DemoScenario:
     def _wait_for_replication(self) -> None:
         """Wait until every node has every member's published catalog."""
         self._wait_for_all_nodes("catalogs published", self._has_published)
-        self.roots = {node.member: self._get_state_roots(node)[node.member] for node in self.nodes}
-        pairs = [(node, seller_id) for node in self.nodes for seller_id in self.roots]
+        pairs = [(node, seller) for node in self.nodes for seller in self.nodes if seller is not node]
         self._wait_until("catalogs on all nodes", [partial(self._is_replicated, *pair) for pair in pairs])
 
     def _get_state_roots(self, node: DemoNode) -> dict[str, str]:
@@ -456,10 +467,11 @@ class DemoScenario:
     def _get_voting_period_ms(self) -> int:
         # Starting the nodes and creating the co-op show how fast this machine is.
         slowest_s = max(elapsed_s for _, elapsed_s in self.timings[:2])
-        return max(MIN_VOTING_PERIOD_MS, int(1_000 * slowest_s))
+        return max(MIN_VOTING_PERIOD_MS, int(2_000 * slowest_s))
 
-    def _is_replicated(self, node: DemoNode, seller_id: str) -> bool:
-        return self._get_state_roots(node)[seller_id] == self.roots[seller_id]
+    def _is_replicated(self, node: DemoNode, seller: DemoNode) -> bool:
+        # The seller is asked each time, since a visitor's order changes their catalog.
+        return self._get_state_roots(node)[seller.member] == self._get_state_roots(seller)[seller.member]
 
     def _has_published(self, node: DemoNode) -> bool:
         is_pending = node.execute(GetStatus()).publication.pending_records > 0

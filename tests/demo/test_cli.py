@@ -74,12 +74,19 @@ def visit_links(lines: Iterator[str], directory: Path) -> None:
 
     site = printed["Shop as a buyer"]
     visitor = DemoBuyer(Mock(url=site), "")
+    assert cooperation.CAMPAIGN_TITLE in visitor.open("/")
     assert "/admin/orders" in visitor.submit(printed["Run a shop"].removeprefix(site), "/login")
     ballot = visitor.submit(printed["Vote"].removeprefix(site), "/login")
     assert OPEN_PROPOSAL_TITLE in ballot
     assert 'value="yes"' in ballot
     sights = [url for label, url in printed.items() if label.startswith("See ")]
-    texts = (cooperation.BRAND_NAME, cooperation.ROOM_TITLE, cooperation.GROUP_BUY_TITLE, DAY_CUSTOMERS[0])
+    texts = (
+        cooperation.CAMPAIGN_TITLE,
+        cooperation.BRAND_NAME,
+        cooperation.ROOM_TITLE,
+        cooperation.GROUP_BUY_TITLE,
+        DAY_CUSTOMERS[0],
+    )
     for url, text in zip(sights, texts, strict=True):
         assert text in visitor.open(url.removeprefix(site)), url
 
