@@ -63,6 +63,8 @@ class RoomItem:
     """For each field, the ID of the entry that wrote its value."""
     is_answered: bool = False
     """For a commitment, whether the assignee has answered its current version."""
+    goal_number: int = 0
+    """The room's `goal_number` when the item was created."""
 
     def get(self, name: str, default: Any = None) -> Any:
         """Return the current value of a field."""
@@ -99,6 +101,7 @@ class RoomHandover:
     """Text and due date."""
     text: str
     acknowledged_ms: int | None = None
+    goal_number: int = 0
 
 
 @dataclass(slots=True)
@@ -206,6 +209,19 @@ class GoalRoom:
     def iter_items(self, kind: str) -> Iterator[RoomItem]:
         """Yield the room's items of one kind, such as tasks, in creation order. Deleted ones are skipped."""
         return (item for item in self.items.values() if item.kind == kind and item.is_visible)
+
+    @property
+    def goal_number(self) -> int:
+        """How many goals came before the current one."""
+        return len(self.earlier_outcomes)
+
+    def iter_goal_items(self, kind: str) -> Iterator[RoomItem]:
+        """Like `iter_items`, for those that belong to the current goal."""
+        return (item for item in self.iter_items(kind) if item.goal_number == self.goal_number)
+
+    def get_goal_handovers(self) -> dict[bytes, RoomHandover]:
+        """Return those of `handovers` that belong to the current goal."""
+        return {key: handover for key, handover in self.handovers.items() if handover.goal_number == self.goal_number}
 
     @property
     def signers(self) -> Sequence[bytes]:

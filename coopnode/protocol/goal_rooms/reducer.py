@@ -317,7 +317,13 @@ def _apply_handover(step: _ReducerStep, change: RoomChange) -> None:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "an entry can contain only one hand-over")
     promises = [(text, due_ms) for text, due_ms in change["promises"]]
     room.handovers[step.entry.entry_id] = RoomHandover(
-        step.author, recipient.party, step.entry.at_ms, proposal.terms, promises, change["text"]
+        step.author,
+        recipient.party,
+        step.entry.at_ms,
+        proposal.terms,
+        promises,
+        change["text"],
+        goal_number=room.goal_number,
     )
 
 
@@ -367,7 +373,7 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
             raise ProtocolError(
                 RejectionReason.LIMIT_EXCEEDED, f"a member can add at most {MAX_ROOM_ITEMS_PER_MEMBER} items to a room"
             )
-        item = RoomItem(change["kind"], key, step.author, step.entry.at_ms)
+        item = RoomItem(change["kind"], key, step.author, step.entry.at_ms, goal_number=step.room.goal_number)
     if item.kind != change["kind"]:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this item's kind is '{item.kind}'")
     _check_permissions(step, item, fields)

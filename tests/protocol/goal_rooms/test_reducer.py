@@ -549,7 +549,7 @@ def test_handover_carries_the_agreed_goal_and_is_acknowledged_once_by_its_recipi
         None,
         RejectionReason.INVALID_TRANSITION,
     ]
-    handover = replica.room.handovers[written.entry_id]
+    handover = replica.room.get_goal_handovers()[written.entry_id]
     assert (handover.terms, handover.promises, bool(handover.acknowledged_ms)) == (HALF_TERMS, [("Ten pumps", 5)], True)
 
 
@@ -559,3 +559,12 @@ def test_only_its_author_changes_an_offer_but_the_buyer_can_delete_it() -> None:
     assert replica.put_item(BUYER, "offer", quote=b"2") is RejectionReason.NOT_ENTITLED
     assert replica.put_item(EXPERT, "offer", deleted=True) is RejectionReason.NOT_ENTITLED
     assert replica.put_item(BUYER, "offer", deleted=True) is None
+
+
+def test_items_belong_to_the_goal_under_which_they_were_created() -> None:
+    replica = make_room((SELLER, "seller"))
+    replica.write_entry(BUYER, {"type": "upsert", "kind": "task", "key": bytes(8), "set": {"title": "Dig"}})
+    replica.apply_change(BUYER, "close", result="reached", reason="Done")
+    assert len(list(replica.room.iter_goal_items("task"))) == 1
+    propose_terms(replica, BUYER)
+    assert (replica.room.goal_number, list(replica.room.iter_goal_items("task"))) == (1, [])
