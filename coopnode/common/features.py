@@ -54,6 +54,8 @@ class MenuEntry(NamedTuple):
     """Links are in ascending order within their section."""
     is_for_others_records: bool = False
     """Whether to show it as soon as the module is active, because it leads to what other members have published."""
+    is_entry_point: bool = False
+    """Whether to show it before the module's first use, until the member switches the module off."""
 
 
 @dataclass(frozen=True, eq=False, repr=False)

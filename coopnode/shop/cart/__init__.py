@@ -1,7 +1,6 @@
 """The cart over many sellers, and the checkout."""
 
-from coopnode.common.features import Manifest, MenuEntry
-from coopnode.common.i18n import Message
+from coopnode.common.features import Manifest
 
 MANIFEST = Manifest(
     __name__,
@@ -22,5 +21,4 @@ MANIFEST = Manifest(
         "checkout_review": "The last step of the checkout, for everyone.",
         "quick_order": "The quick order form, for everyone.",
     },
-    menu=[MenuEntry("purchasing", Message("Quick order"), "/quick-order", "purchasing:write", position=20)],
 )

@@ -45,6 +45,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
             await node.read(_get_private_path, node.context, subscription)
+            if "invitation" in request.query:
+                return await render(request, "invitation")
         elif await node.read(_is_unconfirmed_checkout, subscription):
             return await render(request, "stop_order")
         return await render(request, purpose)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 from importlib import resources
@@ -249,3 +250,12 @@ def check_region(address: PostalAddress) -> None:
             postcode=address.postcode,
             region=matches[0].name,
         ).for_field("region")
+
+
+def read_shipping_address(form: Mapping[str, str]) -> PostalAddress | None:
+    """Return the optional address in a form's `shipping_` fields, not yet validated. A country alone is none."""
+    names = ("street", "postcode", "city", "region", "country")
+    fields = {name: form.get(f"shipping_{name}", "").replace("\r\n", "\n").strip() for name in names}
+    if not (fields["street"] or fields["postcode"] or fields["city"]):
+        return None
+    return PostalAddress(**fields | {"region": fields["region"].upper()})

@@ -24,7 +24,7 @@ from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, group_buys
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuoteLine, RequestBody, omit_fields, select_fields
 from coopnode.protocol.orders.customers import sign_company_proof
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GROUP_BUY
@@ -35,6 +35,7 @@ from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import catalog_versions, customers, sending
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import is_taxed_at_residence
 from coopnode.shop.payments import methods as payment_methods
@@ -151,19 +152,24 @@ def request_quote(
     if earlier:
         mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
         return thread_id
-    # The VAT ID may affect the quoted tax, and a person who quotes needs to know for whom and where. All other private
-    # data is sent with the order.
-    early_fields = ("vat_id", "name", "shipping_address") if "rfq" in body else ("vat_id",)
-    tax_details = {name: value for name, value in private.items() if name in early_fields and value}
     mailbox.send(
         events.ORDER_MESSAGE_KIND,
         body,
         thread_id=thread_id,
         to=[messages.make_party_id(seller)],
         seat=seat,
-        private=tax_details or None,
+        private=_select_early_details(body, private),
     )
     return thread_id
+
+
+def _select_early_details(request: Mapping[str, object], private: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the customer data that goes with a request. The rest is sent with the order.
+
+    The VAT ID may affect the quoted tax, and a person who quotes needs to know for whom and where.
+    """
+    names = ("vat_id", "name", "shipping_address") if "rfq" in request else ("vat_id",)
+    return {name: value for name, value in private.items() if name in names and value} or None
 
 
 def _require_open(mailbox: MessageBox, terms: SellerTerms, request: Mapping[str, object]) -> None:
@@ -274,7 +280,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
             for event in iter_events(order, OrderEventKind.REQUEST_QUOTE)
         )
         return 0 if is_authorized else None
-    if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
+    if order.quote.get("unavailable") or not _has_wanted_goods(order, order.quote, order.request):
         return None
     if order.quote.get("legal") != order.request.get("legal"):
         return None
@@ -291,6 +297,21 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     days = order.quote["payment_methods"][choice["payment_method"]].get("due_days", 0) if choice else 0
     is_within_limit = compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
     return method_index if is_within_limit and days >= authorization.min_payment_days else None
+
+
+def _has_wanted_goods(order: OrderState, quote: QuoteBody, request: RequestBody) -> bool:
+    if "rfq" not in request:
+        return quote_matches_request(quote, request)
+    # Its items are placeholders. The buyer wants what they saw before `order_to_address`.
+    return any(
+        event.message.message_id == dict(request).get("seen_quote")
+        and _list_goods(cast("QuoteBody", event.body)) == _list_goods(quote)
+        for event in iter_events(order, OrderEventKind.QUOTE)
+    )
+
+
+def _list_goods(quote: QuoteBody) -> list[QuoteLine]:
+    return [select_fields(line, "sku", "title", "quantity", "unit", "pack_milli") for line in quote["lines"]]
 
 
 def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:
@@ -351,6 +372,56 @@ def place_order(
     elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax
         private.setdefault("billing_address", private.pop("shipping_address"))
     return sending.send_event(mailbox, order, OrderSide.BUYER, body, private or None)
+
+
+def list_unaddressed_methods(tx: Transaction, thread_id: bytes, order: OrderState) -> list[int]:
+    """Return the indexes of an open quote's shipping methods for which a member has yet to give an address."""
+    if order.status is not OrderStatus.QUOTED or order.quote is None or messages.is_guest_party(order.buyer):
+        return []
+    authorization = tx.table(OrderTable).get_price_limit(thread_id)
+    if authorization is None or _has_shipping_address(authorization):
+        return []
+    methods = enumerate(order.quote["shipping_methods"])
+    return [index for index, method in methods if method["kind"] not in events.KINDS_WITHOUT_ADDRESS]
+
+
+def order_to_address(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, placement: EventBody, address: PostalAddress | None
+) -> None:
+    """Order by one of `list_unaddressed_methods`, by default to the member's own address. Raises InvalidInputError.
+
+    Tax and shipping depend on the address, so the seller's node quotes again. The order follows automatically unless
+    the new quote is worse.
+    """
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    assert authorization is not None, "the caller has checked it"
+    quote = order.quote or {}
+    private = json.loads(authorization.private)
+    entered = omit_fields(private, "text") | {"shipping_address": msgspec.to_builtins(address)}
+    customer = customers.prepare_customer(mailbox, entered, is_guest=False)
+    if customer.shipping_address is None:
+        raise InvalidInputError("Enter a shipping address, or choose pickup.")
+    private |= msgspec.to_builtins(customer)
+    index = placement["shipping_method"]
+    total_minor = compute_quote_total(quote, index).total_minor
+    choice = _choose_payment_method(quote, placement, authorization)
+    payment = quote["payment_methods"][choice["payment_method"]] if choice else None
+    days = payment.get("due_days", 0) if payment else 0
+    limit = PriceLimit(total_minor, order.currency, quote["shipping_methods"][index]["name"], min_payment_days=days)
+    save_authorization(mailbox.tx, thread_id, authorization.cart_id, private, limit, payment["name"] if payment else "")
+    seller = SellerTerms(mailbox.tx, mailbox.context, messages.get_party_member_id(order.seller))
+    body: dict[str, Any] = {
+        **omit_fields(order.request or {}, "postcode", "region"),
+        **customers.build_tax_destination(seller, customer.shipping_address, is_pickup=False),
+        **select_fields(placement, "purchase_order_number"),
+        "requires_shipping": True,
+        "seen_quote": order.quote_id,
+    }
+    if day := delivery_days.choose_date(order, index, placement.get("delivery_date", "")):
+        body["delivery_date"] = day
+    with sending.checking_input():
+        events.validate_private_fields(private)
+        sending.send_event(mailbox, order, OrderSide.BUYER, body, _select_early_details(body, private))
 
 
 def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:

@@ -102,6 +102,8 @@ NOTIFIABLE_EVENTS = {side: frozenset(texts) for side, texts in _build_notificati
 def get_status_label(status: str) -> str:
     """Return the name of an order's `status` or `display_status`."""
     labels = {
+        "quote_requested": _("request for a quote"),
+        "order_pending": _("ordered, not yet delivered to the seller"),
         "awaiting_approval": _("awaiting the buyer's approval"),
         "awaiting_payment": _("awaiting payment"),
         "partly_fulfilled": _("partly fulfilled"),

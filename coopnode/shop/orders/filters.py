@@ -111,7 +111,8 @@ def explain_status(order: CheckoutOrderView) -> str:
         "rejected": _("{name} cannot fulfill this order.", name=order.member_name),
         **dict.fromkeys(("canceled", "expired"), _("Nothing will be shipped and there is nothing to pay.")),
     }
-    return texts.get(order.display_status) or _describe_next_step(order, is_pickup=is_pickup)
+    status = order.status if order.status == "requested" else order.display_status
+    return texts.get(status) or _describe_next_step(order, is_pickup=is_pickup)
 
 
 def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = None) -> bool:

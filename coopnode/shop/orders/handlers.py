@@ -150,6 +150,11 @@ def get_display_status(order: OrderState) -> str:
         return "expired"
     if order.pending_amendment is not None or order.status is OrderStatus.QUOTED:
         return "awaiting_approval"
+    if order.status is OrderStatus.REQUESTED and order.request is not None:
+        if "offer" in order.request or "requires_shipping" in order.request:  # The buyer has already decided.
+            return "order_pending"
+        if "rfq" in order.request:
+            return "quote_requested"
     if order.status is OrderStatus.ACCEPTED and order.shipments:
         return "partly_fulfilled"
     if order.status is OrderStatus.ACCEPTED and payment_status.is_awaiting_payment(order):

@@ -65,8 +65,8 @@ def queue_order_notifications(
             continue  # a collective invoice is reported with its first order
         if event.kind in (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT) and is_entered_by_seller(order):
             continue
-        if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
-            continue  # the node quotes a checkout by itself
+        if event.kind is OrderEventKind.REQUEST_QUOTE and ("rfq" not in event.body or event is not order.history[0]):
+            continue  # the node quotes a checkout, and repeats a quote, by itself
         if event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=has_email)
             if (

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.orders.bodies import QuotedPayment, QuotedShipping, QuoteLine
@@ -46,6 +46,10 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
     """Whether there is nothing to ship or collect."""
     is_shipping_net: bool = False
     """Whether tax is added to the shipping fee."""
+    delivery_date: str = ""
+    """YYYY-MM-DD. With it, the goods need not be in stock when they are ordered."""
+    version: Annotated[int, Meta(ge=1, le=10**6)] = 1
+    """One more than that of the offer that it replaces."""
 
     @property
     def items(self) -> tuple[tuple[str, Quantity], ...]:

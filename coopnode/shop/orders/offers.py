@@ -53,6 +53,8 @@ def create_offer(
     text: str = "",
     request_thread: bytes | None = None,
     payment: QuotedPayment | None = None,
+    delivery_date: str = "",
+    version: int = 1,
 ) -> SellerOffer:
     """Store an offer of this node's member. No stock is reserved. *currency* defaults to that of the listings.
 
@@ -85,6 +87,8 @@ def create_offer(
         text.strip(),
         payment,
         is_shipping_net=is_shipping_net,
+        delivery_date=delivery_date,
+        version=version,
     )
     if all(item.is_service for item in items) and not any(map(quotes.is_physical, lines)):
         offer = msgspec.structs.replace(offer, is_intangible=payment is None or payment["kind"] != "pickup")
@@ -99,7 +103,7 @@ def validate_offer(offer: SellerOffer) -> None:
     pickup: QuotedShipping = {"name": quotes.PICKUP_METHOD_NAME, "kind": "pickup", "fee_minor": 0}
     draft = quotes.QuoteDraft(offer.currency, tuple(offer.lines), (), (offer.delivery or pickup,))
     try:
-        body = draft.to_body(offer.until_ms, None) | build_quote_fields(offer)
+        body = draft.to_body(offer.until_ms, None) | build_quote_fields(offer) | build_date_fields(offer, draft)
         body |= {} if offer.payment is None else {"payment_methods": [offer.payment]}
         reducer.validate_event(OrderState(b"", b"", OrderStatus.REQUESTED), OrderSide.SELLER, body)
     except (ProtocolError, ValueError) as error:
@@ -204,6 +208,19 @@ def build_quote_fields(offer: SellerOffer) -> QuoteBody:
     return fields | {"text": offer.text} if offer.text else fields
 
 
+def build_date_fields(offer: SellerOffer | None, draft: quotes.QuoteDraft) -> QuoteBody:
+    """Return the quote field that makes an offer's delivery date, if any, the only day of every shipping method."""
+    if offer is None or not offer.delivery_date:
+        return {}
+    return {"delivery_dates": [[index, [offer.delivery_date], ""] for index in range(len(draft.shipping_methods))]}
+
+
+def has_promised_date(tx: Transaction, order: OrderState) -> bool:
+    """Return whether the seller has offered a sale for a certain day, whatever the stock and the schedule say."""
+    offer = find_offer(tx, order)
+    return offer is not None and bool(offer.delivery_date)
+
+
 def apply_offer(
     terms: SellerTerms,
     order: OrderState,
@@ -220,7 +237,7 @@ def apply_offer(
         sku = line["sku"]
         if not (quantity := requested.get(sku)):
             continue
-        available = get_available(sku)
+        available = None if offer.delivery_date else get_available(sku)
         if available is None or decode_decimal(quantity) <= available:
             lines.append(line | {"quantity": quantity})
         elif not is_deposit(line):  # the price may depend on the quantity, so a part is not quoted

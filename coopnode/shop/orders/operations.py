@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -26,6 +26,7 @@ from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import decode_direct_message, get_party_member_id
 from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
@@ -103,6 +104,7 @@ def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrde
     catalog = CatalogReader(tx, context)
     now_ms = context.env.now_ms()
     order_filter = build_order_filter(tx, catalog, request, now_ms)
+    order_filter = msgspec.structs.replace(order_filter, with_requests=request.with_requests)
     if request.sort not in SORT_ORDERS:
         raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
@@ -262,9 +264,24 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
         require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
     if kind is OrderEventKind.ACCEPT_AMENDMENT and request.side == OrderSide.SELLER:
         _record_consent(mailbox, row.thread_id, request.data)
+    elif kind is OrderEventKind.PLACE_ORDER and side is OrderSide.BUYER:
+        _place_order(mailbox, row.thread_id, request)
     else:
         send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
+
+
+def _place_order(mailbox: MessageBox, thread_id: bytes, request: schemas.SubmitOrderAction) -> None:
+    order = load_order(mailbox.tx, thread_id)
+    placement = cast("EventBody", {"shipping_method": 0, **request.data})
+    unaddressed = buyer_automation.list_unaddressed_methods(mailbox.tx, thread_id, order)
+    if placement["shipping_method"] in unaddressed:
+        _validate_event(order, OrderSide.BUYER, OrderEventKind.PLACE_ORDER, placement)
+        buyer_automation.order_to_address(mailbox, thread_id, order, placement, request.shipping_address)
+    elif request.shipping_address and not unaddressed:
+        raise InvalidInputError("The address of this quote cannot be changed. Ask for a new quote.")
+    else:
+        send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.PLACE_ORDER, request.data)
 
 
 def _record_consent(mailbox: MessageBox, thread_id: bytes, fields: Mapping[str, Any]) -> None:

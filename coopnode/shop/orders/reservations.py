@@ -228,7 +228,8 @@ def sync_order_stock(
             deficit_milli = stock_ledger.load_deficit(tx, sku, stock["quantity_milli"])
             free_milli = left_milli - deficit_milli
             edit = StockEdit(sku, stock["quantity_milli"], max(0, free_milli), cause, sku_movements)
-            edits.append(replace(edit, deficit_milli=max(0, -free_milli)) if deficit_milli else edit)
+            is_backorder = free_milli < 0 and "offer" in (order.quote or {})
+            edits.append(replace(edit, deficit_milli=max(0, -free_milli)) if deficit_milli or is_backorder else edit)
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions

@@ -227,6 +227,8 @@ class OrderView(Struct, kw_only=True):
     """The event that this side is expected to send next, or empty."""
     allowed_actions: list[str]
     currency: str
+    needs_address: bool = False
+    """Whether the buyer has to enter an address to have the quoted goods shipped."""
     is_rfq: bool
     """Whether the buyer has asked a person for prices."""
     requested_items: list[RequestedItem]
@@ -352,6 +354,8 @@ class ListOrders(RpcRequest[OrderList], OrderQuery, tag="order.list", kw_only=Tr
     """One of priority (needing action, then recently updated), date and total. -date and -total are descending."""
     max_total: int | None = None
     """Stop counting the matches at this number."""
+    with_requests: bool = False
+    """Whether to add, whatever their status, open requests for quotation and purchases that are not yet placed."""
 
 
 class CustomerSummary(Struct):
@@ -544,6 +548,8 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
 
     ship_unpaid: bool = False
     """Confirms a shipment for an order that still awaits its payment in advance."""
+    shipping_address: schemas.PostalAddress | None = None
+    """For ordering a quote that was requested without an address."""
 
     @classmethod
     def for_seller(cls, action: str) -> SubmitOrderAction:

@@ -34,7 +34,7 @@ DisplayStatus = Annotated[
     str,
     describe_field(
         "What both sides are shown: `status`, or one of awaiting_approval, awaiting_payment, partly_fulfilled, ready, "
-        "delivered and expired."
+        "delivered, expired, quote_requested and order_pending."
     ),
 ]
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import cast
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
@@ -18,7 +19,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
@@ -86,7 +87,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
-        if "rfq" not in (order.request or {}):  # a person answers those
+        # A person answers a request for quotation. Their answer holds when the buyer adds an address.
+        if "rfq" not in (order.request or {}) or offers.is_open(mailbox.tx, thread_id, order, terms.now_ms):
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
@@ -113,7 +115,10 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
     if (
         refusal
         or not _can_honor_quote(mailbox.tx, context, terms, thread_id, order)
-        or not delivery_days.has_place(mailbox.tx, context, thread_id, order)
+        or not (
+            offers.has_promised_date(mailbox.tx, order)
+            or delivery_days.has_place(mailbox.tx, context, thread_id, order)
+        )
     ):
         if _is_only_commented(mailbox.tx, thread_id, order) and not _awaits_tax(mailbox.tx, terms, order):
             return False
@@ -218,7 +223,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             reject_order(mailbox, order, automatic_texts.OFFER_UNAVAILABLE)
             return
         order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
-        extra_fields = offers.build_quote_fields(offer) | (extra_fields or {})
+        extra_fields = offers.build_quote_fields(offer) | (extra_fields or _get_answered_items(order))
     assert order.request is not None, "an order always starts with a request"
     terms = load_taxing_terms(tx, context)
     now_ms = context.env.now_ms()
@@ -261,7 +266,9 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             body["commission"] = {**draft.commission, "on_statement": True}
     if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
         body["tax_country"] = tax_country
-    body |= delivery_days.build_quote_fields(tx, terms, draft.shipping_methods)
+    body |= offers.build_date_fields(offer, draft) or delivery_days.build_quote_fields(
+        tx, terms, draft.shipping_methods
+    )
     body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body, offer.payment if offer else None)
     texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))
     body |= legal_texts.build_event_fields(texts)
@@ -271,6 +278,12 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         reject_order(mailbox, order, f"Cannot create a quote: {error.detail}.")
         return
     sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
+
+
+def _get_answered_items(order: OrderState) -> QuoteBody:
+    """Return the field of the previous quote that says which requested item each line answers."""
+    earlier = [cast("QuoteBody", event.body) for event in iter_events(order, OrderEventKind.QUOTE)]
+    return select_fields(earlier[-1], "rfq_lines") if earlier else {}
 
 
 def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
@@ -304,6 +317,8 @@ def check_can_accept(
     require_recovered(mailbox, thread_id)
     if repricing.has_catalog_prices(order):
         require_tax(mailbox.tx, mailbox.context, (line.quoted for line in order.lines))
+    if offers.has_promised_date(mailbox.tx, order):
+        return
     if not delivery_days.has_place(mailbox.tx, mailbox.context, thread_id, order, by_staff=True):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
     if codes.is_use_missing(mailbox.tx, thread_id, order):
@@ -349,7 +364,7 @@ def _can_honor_quote(
         return False
     for line in order.lines:
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
-        if available is not None and available < line.ordered:
+        if available is not None and available < line.ordered and not offers.has_promised_date(tx, order):
             return False
     if _awaits_tax(tx, terms, order):
         retaxed = pricing.price_request(tx, context, terms, order, lambda _: None)

@@ -119,6 +119,8 @@ def build_order_view(
         next_action=str(handlers.get_next_action(order, side)),
         allowed_actions=_list_allowed_actions(order, side),
         currency=currency,
+        needs_address=side is OrderSide.BUYER
+        and bool(buyer_automation.list_unaddressed_methods(mailbox.tx, thread_id, order)),
         is_rfq="rfq" in request,
         requested_items=_list_requested_items(catalog, seller_id, order),
         lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],

@@ -27,4 +27,6 @@ def _list_entries(section: str) -> list[tuple[MenuEntry, Manifest]]:
 def _is_shown(tx: Transaction, entry: MenuEntry, feature: Manifest) -> bool:
     if not isinstance(feature, Module) or not feature.has_switch:
         return True
+    if entry.is_entry_point and not tx.modules.was_enabled(feature):
+        return True
     return tx.modules.is_active(feature) if entry.is_for_others_records else tx.modules.is_enabled(feature)

@@ -43,7 +43,7 @@ class NotificationRow(msgspec.Struct, frozen=True):
     sender: str = ""
     """For an email to an unconfirmed address, whose quota it counts toward."""
     event_id: str = ""
-    """The ID of the order event's message, in hex."""
+    """The ID of the order event's message, in hex, or what else the notification's builder needs."""
 
 
 def decode_notification(job: JobRow) -> NotificationRow:

@@ -28,6 +28,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import rpc_schemas, saved_replies
+from coopnode.shop.orders.addresses import read_shipping_address
 from coopnode.shop.orders.admin import staff_orders
 from coopnode.shop.orders.admin.order_query import parse_order_query, read_parameters
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
@@ -88,6 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     limit=lists.PAGE_SIZE,
                     offset=offset,
                     max_total=max_total,
+                    with_requests=not form["status"],
                 ),
             ),
             "form": form,
@@ -123,6 +125,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
             "form": {},
+            "entered": form,
             "is_pickup": (method is not None and method.kind == ShippingKind.PICKUP.value) or bool(order.collector),
         }
 
@@ -136,7 +139,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             action = rpc_schemas.SubmitOrderAction(
                 order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
             )
-            await admin.execute(request, action)
+            await admin.execute(request, replace(action, shipping_address=read_shipping_address(form)))
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")

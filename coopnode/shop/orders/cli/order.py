@@ -235,8 +235,16 @@ def buy_items(
     "--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: as requested, or the earliest."
 )
 @click.option("--purchase-order", help="Your own order number, which the invoice will state.")
+@address_options("shipping-", "Shipping address, if the request had none")
 def place_order(
-    state: CliContext, name: str, *, shipping_method: str, payment_method: str, date: str, purchase_order: str | None
+    state: CliContext,
+    name: str,
+    *,
+    shipping_method: str,
+    payment_method: str,
+    date: str,
+    purchase_order: str | None,
+    **details: str,
 ) -> None:
     """Accept a seller's quote and place the order."""
     quote = state.execute(rpc_schemas.GetOrder(name, "buyer")).quote
@@ -261,7 +269,10 @@ def place_order(
         data["delivery_date"] = date
     if purchase_order:
         data["purchase_order_number"] = purchase_order
-    view = state.execute_and_broadcast(rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer"))
+    address = parse_address_options(details, "shipping_")
+    view = state.execute_and_broadcast(
+        rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer", shipping_address=address)
+    )
     print_action_result(view, "place_order")
 
 

@@ -23,6 +23,10 @@ _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
 _OPEN_STATUSES = frozenset({"ordered", "accepted", "shipped"})
+_IS_REQUEST = (
+    "side = 'buyer' OR next_action = 'quote'"
+    " OR thread IN (SELECT request_thread FROM offers WHERE order_thread IS NULL)"
+)
 _IS_OPEN = "status IN ('ordered', 'accepted', 'shipped')"
 """The statuses are literals, so that the partial index applies."""
 SOLD_STATUSES = ("ordered", "accepted", "shipped", "received", "completed")
@@ -140,6 +144,8 @@ class OrderFilter(Struct, frozen=True):
     place: str = ""
     """The start of a postal code, or of a word of the city."""
     sku: str = ""
+    with_requests: bool = False
+    """Exempts purchases and open requests for quotation from `statuses`."""
 
 
 @StoredIn("sale_index", key="thread", renamed={"thread_id": "thread"})
@@ -639,7 +645,9 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         ("thread", order_filter.thread_ids),
     ):
         if choices:
-            conditions.append(f"{column} IN ({', '.join('?' * len(choices))})")
+            condition = f"{column} IN ({', '.join('?' * len(choices))})"
+            has_exception = column == "status" and order_filter.with_requests
+            conditions.append(f"({condition} OR {_IS_REQUEST})" if has_exception else condition)
             values += choices
     for condition, value in (
         ("contact = ?", order_filter.contact or None),

@@ -48,7 +48,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Return the products that match `q`, for the chooser."""
         search = ListInventory(lookup.MAX_SUGGESTIONS, text=catalog.parse_search_text(request), sort="title")
         matches = await admin.node.read(lookup.find_products, context, search)
-        products = [{"sku": item.sku, "title": item.title, "details": _describe(item)} for item in matches.products]
+        products = [
+            {
+                "sku": item.sku,
+                "title": item.title,
+                "details": _describe(item),
+                "price": item.price.text if item.price else "",
+            }
+            for item in matches.products
+        ]
         texts = {"label": _("Suggestions"), "empty": _("No products found")}
         return web.json_response({"products": products, "sku": matches.sku, **texts})
 

@@ -18,6 +18,7 @@ class ProductChooser {
     Object.assign(input, { autocomplete: "off", ariaAutoComplete: "list" });
     if (input.matches("input")) input.role = "combobox";
     input.setAttribute("aria-controls", this.list.id);
+    this.status.textContent = input.dataset.chosen ?? "";
     this.show([]);
 
     input.addEventListener("input", () => {
@@ -77,6 +78,8 @@ class ProductChooser {
     const entries = mode === "list" ? [...this.entries.slice(0, -1), product.sku, ""] : [product.sku];
     this.input.value = entries.join(this.separator);
     this.status.textContent = product.title;
+    const { priceField } = this.input.dataset;
+    if (priceField) Object.assign(this.input.form.elements[priceField], { value: "", placeholder: product.price });
     this.close();
     if (mode === "submit") this.input.form.requestSubmit();
   }
