@@ -96,8 +96,9 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
         await page.goto(f"{shop.url}/admin/orders/{order.id}?side=seller")
         await check_page(page, "rfq-order")
         await page.get_by_role("link", name="Send quote").click()
-        for name, value in {"sku1": "w25", "price1": "21.50", "price2": "80", "tax2": "19"}.items():
-            await page.locator(f"#{name}").fill(value)
+        for name, value in {"0.item": "w25", "0.price": "21.50", "1.price": "80", "1.tax": "19"}.items():
+            await page.locator(f"[name='lines.{name}']").fill(value)
+        await page.get_by_label("Shipping fee").fill("0")
         await check_page(page, "rfq-answer")
         await page.get_by_role("button", name="Send quote").click()
         await expect(page.get_by_role("link", name="Change quote")).to_be_visible()

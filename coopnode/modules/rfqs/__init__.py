@@ -17,7 +17,7 @@ MODULE = Module(
     messages={"handlers": ["rfq_response"]},
     admin_routes={"admin": ["/admin/orders/*/quote", "/admin/rfqs"]},
     menu=[
-        MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read"),
+        MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read", is_entry_point=True),
         MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read", is_for_others_records=True),
     ],
     providers={"notification": {"rfq": "emails:build_notification"}},

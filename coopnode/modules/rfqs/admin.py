@@ -17,9 +17,10 @@ from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
-from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import loading, offers
+from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.shop.orders import loading
 from coopnode.shop.orders.addresses import format_locality
+from coopnode.shop.payments.methods import list_offer_methods
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues, create_handler, operation_route
 from coopnode.shop.site.flash import REMOVED, flash
@@ -61,6 +62,7 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             listed = {
                 "rfqs": service.list_rfqs(tx, admin.node.context, MEMBER_ACCOUNT),
                 "sellers": forms.list_sellers(catalog),
+                "own_address": get_issuer(tx, admin.node.context, load_invoice_settings(tx)).address,
             }
             return {"rfq": None, **listed}
 
@@ -80,14 +82,14 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             context = admin.node.context
-            terms = SellerTerms(tx, context, context.member_id)
             row, order = operations.find_received(tx, request.match_info["order"])
             address = loading.load_customer_details(tx, order).shipping_address
             return {
                 "rfq": service.build_view(tx, context, row.thread_id, [row]),
                 "customer": row.customer or catalog.get_member_name(row.member_id),
                 "destination": address and ", ".join([*format_locality(address), address.country]),
-                "form": form or forms.build_answer_form(terms, order, offers.find_offer(tx, order)),
+                "form": form or forms.build_answer_form(tx, context, order),
+                "payment_choices": list_offer_methods(tx),
             }
 
         return build

@@ -79,6 +79,8 @@ def send_request(state: CliContext, /, **fields: Any) -> None:
     help="The fee excludes or includes tax. Default: net in the US and Canada.",
 )
 @click.option("--days", default=14, show_default=True, type=click.IntRange(1, 365), help="Days that the prices hold.")
+@click.option("--delivery-date", default="", metavar="DATE", help="Needed for goods that are not in stock yet.")
+@click.option("--payment", default="", metavar="METHOD", help="A payment method. Default: the buyer chooses.")
 @click.option("--currency", default="", help="Default: that of the products, or else the configured one.")
 @click.option("--text", default="", help="Your message.")
 def quote_request(
@@ -119,15 +121,23 @@ def _print_quotes(result: schemas.RfqQuoteList) -> None:
             _print_rfq(view)
 
 
+def _format_item(item: schemas.OfferedItem) -> str:
+    text = f"{item.quantity} x {item.sku}: {item.net_amount.text} net"
+    if item.covered_percent is None:
+        return f"{text} (may be less than requested)"
+    return text if item.covered_percent == 100 else f"{text} ({item.covered_percent}% of the quantity)"
+
+
 def _print_rfq(view: schemas.RfqView) -> None:
     output.exit_if_json(view)
     quotes = [answer.quote for answer in view.answers]
     rows = []
     for index, text in enumerate(view.items):
         offered = (quote and quote.items[index] for quote in quotes)
-        cells = (f"{item.quantity} x {item.sku}: {item.net_amount.text} net" if item else "" for item in offered)
+        cells = (_format_item(item) if item else "" for item in offered)
         rows.append((f"{index + 1}. {text}", *cells))
     rows.append(("total", *(quote.total.text if quote else "" for quote in quotes)))
+    rows.append(("delivery", *(quote.delivery_date if quote else "" for quote in quotes)))
     rows.append(("order", *(f"{answer.order[:SHORT_ID_LENGTH]} {answer.status}" for answer in view.answers)))
     output.print_line(f"{view.title} ({view.id})")
     output.print_table(("item", *(answer.member_name for answer in view.answers)), rows)

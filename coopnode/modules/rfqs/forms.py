@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from fractions import Fraction
+from math import ceil
 
-from coopnode.common.country_defaults import has_net_prices
-from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import split_entries
+from coopnode.modules.rfqs import comparison
 from coopnode.modules.rfqs.rpc_schemas import QuotedItemInput, QuoteRfq, SendRfq
 from coopnode.modules.rfqs.service import MAX_ITEMS
+from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.protocol.decimals import decode_decimal
+from coopnode.node.catalog.unit_prices import get_quantity_step
+from coopnode.node.inventory.lookup import resolve_sku
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.models import ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders.offer_schemas import SellerOffer
+from coopnode.shop.orders import offer_forms, offers, quotes
+from coopnode.shop.orders.addresses import read_shipping_address
 
 _TRAILING_SKU = re.compile(r"\[([^\[\]]+)\]$")
 
@@ -35,7 +42,14 @@ def parse_request(form: Mapping[str, str]) -> SendRfq:
     """Return the request in a form, not yet validated."""
     members = split_entries(form.get("members", ""))
     items = form.get("items", "").splitlines()
-    return SendRfq(members, form.get("title", ""), items, form.get("text", ""), parse_count(form.get("days", "")))
+    return SendRfq(
+        members,
+        form.get("title", ""),
+        items,
+        form.get("text", ""),
+        parse_count(form.get("days", "")),
+        read_shipping_address(form),
+    )
 
 
 def build_cart_form(catalog: CatalogReader, cart: ShoppingCart) -> dict[str, str]:
@@ -48,51 +62,53 @@ def build_cart_form(catalog: CatalogReader, cart: ShoppingCart) -> dict[str, str
     return {"items": "\n".join(lines), "members": "\n".join(dict.fromkeys(item.seller.hex() for item in items))}
 
 
-def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer | None) -> dict[str, str]:
-    """Return a seller's last answer, or else the requested quantities with the listings that the request names."""
+def build_answer_form(tx: Transaction, context: NodeContext, order: OrderState) -> dict[str, str]:
+    """Return a seller's last answer, or else the products that the request identifies, at the catalog's prices."""
+    terms = SellerTerms(tx, context, context.member_id)
     request = order.request or {}
-    form = {"days": "14", "shipping_fee": "0"}
-    for number, (item, text) in enumerate(zip(request["items"], request["rfq"]["descriptions"], strict=False), 1):
-        form[f"quantity{number}"] = str(item[1])
-        match = _TRAILING_SKU.search(text)
-        if offer is None and match and "price_minor" in (listing := terms.get_listing(match[1]) or {}):
-            price = format_amount(listing["price_minor"], listing["currency"])
-            form |= {f"sku{number}": match[1], f"price{number}": price}
-    is_net = has_net_prices(terms.get_profile().get("country", "")) if offer is None else offer.is_shipping_net
-    form["is_shipping_net"] = "1" if is_net else ""
-    if offer is None:
-        return form
-    fee = offer.shipping_fee_minor
-    positions = dict((order.quote or {}).get("rfq_lines", ()))
-    form |= {"text": offer.text, "currency": offer.currency}
-    form["shipping_fee"] = "" if fee is None else format_amount(fee, offer.currency)
-    for line in offer.lines:
-        if line["sku"] in positions and not line.get("deposit"):
-            number = positions[line["sku"]] + 1
-            is_listed = terms.get_listing(line["sku"]) is not None
-            form[f"quantity{number}"] = str(line["quantity"])
-            form[f"price{number}"] = format_amount(decode_decimal(line["unit_price_minor"]), offer.currency)
-            form[f"sku{number}"] = line["sku"] if is_listed else ""
-            form[f"tax{number}"] = "" if is_listed or "tax_bp" not in line else format_tax_rate(line["tax_bp"])
-    return form
+    items = dict(enumerate(comparison.list_requested_items(request)))
+    form = {f"lines.{row}.quantity": offer_forms.format_number_input(str(item.quantity)) for row, item in items.items()}
+    if (offer := offers.find_offer(tx, order)) is not None:
+        return form | offer_forms.build_fields(terms, offer, dict((order.quote or {}).get("rfq_lines", ())))
+    lines = {row: line for row, item in items.items() if (line := _suggest_line(tx, context, terms, item))}
+    return form | offer_forms.suggest_fields(terms, lines, request)
+
+
+def _suggest_line(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, item: comparison.RequestedItem
+) -> QuoteLine | None:
+    """Return enough of the one product that an item identifies, or None."""
+    named = _TRAILING_SKU.search(item.description)
+    parsed = parse_line(_TRAILING_SKU.sub("", item.description))
+    if named and terms.get_listing(named[1]):
+        sku = named[1]
+    elif parsed:
+        sku = resolve_sku(tx, context, parsed.code or parsed.words)
+    else:
+        return None
+    listing = terms.get_listing(sku)
+    if listing is None or "price_minor" not in listing:
+        return None
+    needed = comparison.compute_needed_quantity(item, quotes.build_lines(sku, listing, 1)[0])
+    step = get_quantity_step(listing)
+    quantity = ceil(min(needed.quantity, Fraction(offers.MAX_QUANTITY)) / Fraction(step)) * step
+    return quotes.build_lines(sku, listing, quantity)[0]
 
 
 def parse_answer(form: Mapping[str, str]) -> QuoteRfq:
-    """Return the answer in a form, not yet validated. An item without a price is not offered."""
-    numbers = sorted(
-        {parse_count(name[5:]) for name, text in form.items() if name.startswith("price") and text.strip()}
-    )
-    lines = [
-        QuotedItemInput(number, *(form.get(f"{name}{number}", "") for name in ("sku", "price", "quantity", "tax")))
-        for number in numbers
-    ]
-    days = parse_count(form.get("days", ""))
+    """Return the answer in a form, not yet validated. An item needs a product or a price to be offered."""
+    lines = []
+    for row in range(MAX_ITEMS):
+        cells = (form.get(f"lines.{row}.{name}", "").strip() for name in ("item", "price", "quantity", "tax"))
+        line = QuotedItemInput(row + 1, *cells)
+        if (line.sku or line.unit_price) and line.quantity != "0":
+            lines.append(line)
+    names = ("currency", "text", "delivery_date", "expires", "payment", "payment_days")
     return QuoteRfq(
         form["order"],
         lines,
-        days,
-        form.get("shipping_fee", ""),
-        form.get("currency", ""),
-        form.get("text", ""),
-        is_shipping_net=bool(form.get("is_shipping_net")),
+        offer_forms.DEFAULT_VALID_DAYS,
+        form.get("shipping", ""),
+        is_shipping_net=form.get("shipping_tax") == "added",
+        **{name: form.get(name, "").strip() for name in names},
     )

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
-from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.money import parse_money, parse_price_input, parse_quantity_input, parse_tax_rate_input
+from coopnode.common.money import parse_money, parse_quantity_input
 from coopnode.common.schemas import Json
-from coopnode.modules.rfqs import postings, responses, service
+from coopnode.modules.rfqs import comparison, postings, responses, service
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.modules.shopping.parser import parse
@@ -20,18 +21,14 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
-from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import RFQ
-from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import offers, seller_automation
+from coopnode.shop.orders import descriptions, offer_forms, offers, seller_automation
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders.offer_schemas import OfferItem
 from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 
@@ -103,9 +100,9 @@ def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfq
         for row in tx.table(OrderTable).search(
             OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0
         ):
-            is_candidate = (
-                status is OrderStatus.REQUESTED or tx.table(OfferTable).find_answer(row.thread_id) is not None
-            )
+            offer = tx.table(OfferTable).find_answer(row.thread_id)
+            # A company orders a quote in a thread of its own.
+            is_candidate = offers.get_accepting_order(tx, offer) is None if offer else status is OrderStatus.REQUESTED
             if is_candidate and "rfq" in (order_operations.load_order(tx, row.thread_id).request or {}):
                 received.append(service.build_view(tx, context, row.thread_id, [row]))
     return schemas.RfqQuoteList(service.list_rfqs(tx, context, MEMBER_ACCOUNT), received)
@@ -123,59 +120,60 @@ def find_received(tx: Transaction, reference: str) -> tuple[OrderRow, OrderState
 def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) -> schemas.RfqView:
     """Answer an RFQ with an offer, and withdraw any earlier one."""
     mailbox = MessageBox(tx, context)
-    terms = SellerTerms(tx, context, context.member_id)
     row, order = find_received(tx, request.order)
     if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
-    currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)
-    currency = request.currency.upper() or next(filter(None, currencies), context.config.currency)
     if not request.lines or len({line.item for line in request.lines}) < len(request.lines):
         raise InvalidInputError("Enter at least one product, and each product only once.")
-    is_shipping_net = request.is_shipping_net
-    if is_shipping_net is None:
-        is_shipping_net = has_net_prices(get_shop_country(tx, context))
-    items = [_parse_line(order, line, currency) for line in request.lines]
-    if (previous := tx.table(OfferTable).find_answer(row.thread_id)) is not None:
-        offers.withdraw_offer(tx, previous.offer_id)
-    offer = offers.create_offer(
+    form = offer_forms.OfferTermsInput(
+        currency=request.currency,
+        shipping=request.shipping_fee.strip(),
+        shipping_tax={True: "added", False: "included", None: ""}[request.is_shipping_net],
+        delivery_date=request.delivery_date,
+        expires=request.expires,
+        payment=request.payment,
+        payment_days=request.payment_days,
+        text="\n".join(request.text.splitlines()),
+    )
+    requested = comparison.list_requested_items(order.request or {})
+    offer = offer_forms.submit_offer(
         tx,
         context,
-        items,
+        [_parse_line(requested, line) for line in request.lines],
+        form,
         buyer=order.buyer,
-        until_ms=terms.now_ms + request.days * DAY_MS,
-        currency=currency,
-        is_shipping_net=is_shipping_net,
-        shipping_fee_minor=parse_price_input(request.shipping_fee, currency, "shipping_fee")
-        if request.shipping_fee.strip()
-        else None,
-        text=request.text.replace("\r\n", "\n"),
+        replaces=offers.find_offer(tx, order),
         request_thread=row.thread_id,
+        default_until_ms=context.env.now_ms() + request.days * DAY_MS,
     )
-    positions = [[item.sku, line.item - 1] for item, line in zip(items, request.lines, strict=True)]
+    positions = [[sku, line.item - 1] for (sku, _quantity), line in zip(offer.items, request.lines, strict=True)]
     seller_automation.send_quote(mailbox, row.thread_id, order, {"rfq_lines": positions})
     quoted = order_operations.load_order(tx, row.thread_id)
-    if quoted.status is not OrderStatus.QUOTED or (quoted.quote or {}).get("unavailable"):
-        skus = [sku for sku, _reason in (quoted.quote or {}).get("unavailable", ())] or dict(offer.items)
-        raise InvalidInputError(
-            "You do not have enough stock of {skus}. Offer less, or update your stock first.", skus=", ".join(skus)
-        )
+    if quoted.status is OrderStatus.REJECTED:  # The error takes the automatic rejection back.
+        reason = descriptions.get_event_text(quoted.history[-1])
+        raise InvalidInputError("This action is not possible: {detail}.", detail=reason.rstrip("."))
     return service.build_view(tx, context, row.thread_id, [row])
 
 
-def _parse_line(order: OrderState, line: schemas.QuotedItemInput, currency: str) -> OfferItem:
-    request = order.request or {}
-    requested = list(zip(request["items"], request["rfq"]["descriptions"], strict=False))
+def _parse_line(
+    requested: Sequence[comparison.RequestedItem], line: schemas.QuotedItemInput
+) -> offer_forms.OfferLineInput:
     if not 0 < line.item <= len(requested):
         raise InvalidInputError("The request has no item {number}.", number=line.item)
-    (_placeholder, quantity), description = requested[line.item - 1]
-    quantity = parse_quantity_input(line.quantity) if line.quantity.strip() else decode_decimal(quantity)
-    price_minor = parse_price_input(line.unit_price, currency)
-    if line.sku.strip():
-        return OfferItem(line.sku.strip(), quantity, price_minor)
-    if not line.tax_rate.strip():
+    item = requested[line.item - 1]
+    sku = line.sku.strip()
+    tax = line.tax_rate.strip()
+    if not sku and not tax:
         raise InvalidInputError("Item {number} needs one of your SKUs, or else a tax rate.", number=line.item)
-    title = description.encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
-    return OfferItem(f"#{line.item}", quantity, price_minor, title, parse_tax_rate_input(line.tax_rate), False)
+    title = (sku or item.description).encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
+    return offer_forms.OfferLineInput(
+        number=line.item,
+        sku=sku,
+        title=title if tax else "",  # Without a tax rate, an unknown SKU is a typo.
+        quantity=parse_quantity_input(line.quantity) if line.quantity.strip() else item.quantity,
+        price=line.unit_price.strip(),
+        tax=tax,
+    )
 
 
 OPERATIONS = (

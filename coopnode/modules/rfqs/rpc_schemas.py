@@ -30,6 +30,10 @@ class OfferedItem(Struct):
     tax_included: bool
     net_amount: PriceSchema
     """Without tax, so that gross and net prices can be compared. Includes any deposit."""
+    covered_percent: int | None = 100
+    """How much of the requested amount it is; None if it may be less, and the product does not state its size."""
+    comparable_amount: PriceSchema | None = None
+    """If it is more or less than requested, what the requested amount would cost at this net price."""
 
 
 class RfqQuote(Struct):
@@ -44,6 +48,14 @@ class RfqQuote(Struct):
     total: PriceSchema
     until_ms: int
     text: str
+    delivery_date: str = ""
+    """The earliest day, if the seller names one."""
+    payment_terms: str = ""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether it offers at least the requested amount of every item."""
+        return all(item and (item.covered_percent or 0) >= 100 for item in self.items)
 
 
 class RfqAnswer(Struct):
@@ -58,7 +70,7 @@ class RfqAnswer(Struct):
     messages: list[str]
     """The seller's latest comments, and why they have declined."""
     is_lowest: bool = False
-    """Whether it has the lowest total of several open quotes that offer every item in the same currency."""
+    """Whether it has the lowest total of several open quotes that are complete and alike in currency and delivery."""
 
 
 class RfqView(Struct):
@@ -92,8 +104,9 @@ class QuotedItemInput(Struct):
     item: int
     """The number of the requested item, from 1."""
     sku: str
-    """Empty for something that is not in the catalog."""
+    """For something that is not in the catalog, its name, or empty if it is as requested."""
     unit_price: str
+    """Empty for the catalog's price."""
     quantity: str = ""
     """Empty for the requested quantity."""
     tax_rate: str = ""
@@ -139,6 +152,13 @@ class QuoteRfq(RpcRequest[RfqView], tag="rfq.quote"):
     text: str = ""
     is_shipping_net: bool | None = None
     """Whether tax is added to the shipping fee. By default, as is usual in the shop's country."""
+    delivery_date: str = ""
+    """YYYY-MM-DD. With it, the goods need not be in stock."""
+    expires: str = ""
+    """The last valid day, instead of `days`."""
+    payment: str = ""
+    """The name of a payment method. By default, the buyer chooses."""
+    payment_days: str = ""
 
 
 class CloseRfq(RpcRequest[RfqView], tag="rfq.close"):

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from fractions import Fraction
+from math import floor
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
@@ -12,6 +14,7 @@ from coopnode.common.i18n import get_locale_tag
 from coopnode.common.money import parse_quantity_input
 from coopnode.modules.companies import company_keys
 from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.rfqs import comparison
 from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
 from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -21,6 +24,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -30,11 +34,14 @@ from coopnode.shop.orders import buyer_automation, descriptions
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.offers import MAX_VALID_DAYS
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments.views import build_payment_option, describe_payment_method
+from coopnode.shop.shipping.order_days import get_quoted_days
 
 MAX_ITEMS = 200
 MAX_RFQS_PER_DAY = 20
 MAX_LISTED_RFQS = 50
 MAX_SHOWN_MESSAGES = 5
+MAX_COVERED_PERCENT = 10**6
 MEMBER_ACCOUNT = -1
 """Stands for this node's member where a company has its account ID."""
 EXPIRED = "expired"
@@ -89,7 +96,7 @@ def send_rfq(
 
 
 def _read_quantity(item: str) -> Quantity:
-    """Return the number that an item starts with, or 1. It only fills in the seller's form, beside the text."""
+    """Return the number that an item starts with, or 1."""
     with suppress(InvalidInputError):
         return ((match := _LEADING_NUMBER.match(item)) and parse_quantity_input(match[0])) or 1
     return 1
@@ -130,26 +137,24 @@ def build_view(tx: Transaction, context: NodeContext, rfq_id: bytes, rows: Seque
     rfq = request["rfq"]
     answers = []
     for row, order in zip(rows, orders, strict=True):
-        quote = _build_quote(order, len(rfq["descriptions"]))
+        quote = _build_quote(order, comparison.list_requested_items(request))
         is_expired = order.status is OrderStatus.QUOTED and quote is not None and quote.until_ms < now_ms
         seller_events = (event for event in order.history if event.side is OrderSide.SELLER and event.reason is None)
         messages = [event for event in seller_events if event.kind in (OrderEventKind.COMMENT, OrderEventKind.REJECT)]
+        status = EXPIRED if is_expired else order.status.value
+        if row.side != OrderSide.SELLER and row.display_status == "order_pending":
+            status = OrderStatus.ORDERED.value
         answers.append(
             RfqAnswer(
                 row.thread_id.hex(),
                 row.member_id.hex(),
                 catalog.get_member_name(row.member_id),
-                EXPIRED if is_expired else order.status.value,
+                status,
                 quote,
                 [descriptions.get_event_text(event) for event in messages[-MAX_SHOWN_MESSAGES:]],
             )
         )
-    totals = [
-        (row, row.quote.total) for row in answers if row.quote and row.status == "quoted" and all(row.quote.items)
-    ]
-    if len(totals) > 1 and len({total.currency for _answer, total in totals}) == 1:
-        for answer, total in totals:
-            answer.is_lowest = total.minor == min(other.minor for _answer, other in totals)
+    comparison.mark_lowest(answers)
     return RfqView(
         rfq_id.hex(),
         rfq["title"],
@@ -161,7 +166,7 @@ def build_view(tx: Transaction, context: NodeContext, rfq_id: bytes, rows: Seque
     )
 
 
-def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
+def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]) -> RfqQuote | None:
     """Return an order's quote with its first shipping method, or None unless each of its lines answers one item."""
     quote = order.quote
     if quote is None or order.quote_id is None or "offer" not in quote:
@@ -169,6 +174,7 @@ def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
     total = compute_quote_total(quote, 0)
     positions = dict(quote.get("rfq_lines", ()))
     currency = order.currency
+    item_count = len(requested)
     items: list[OfferedItem | None] = [None] * item_count
     for line in total.lines:
         if line.is_deposit:
@@ -183,7 +189,17 @@ def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
             line.tax_included,
             PriceSchema.from_minor(net_minor, currency),
         )
-        items[position] = OfferedItem(sku, line.quoted["title"], line.quantity, *prices)
+        item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices)
+        needed = comparison.compute_needed_quantity(requested[position], line.quoted)
+        share = Fraction(line.quantity) / needed.quantity if needed.quantity else Fraction(1)
+        if needed.is_certain and share != 1:
+            item.covered_percent = min(floor(100 * share), MAX_COVERED_PERCENT)
+            item.comparable_amount = PriceSchema.from_minor(min(round(net_minor / share), MAX_PRICE_MINOR), currency)
+        elif share < 1:
+            item.covered_percent = None
+        items[position] = item
+    days = get_quoted_days(quote, 0)
+    payments = map(build_payment_option, quote.get("payment_methods", ()))
     is_shipped = quote["shipping_methods"][0]["kind"] != ShippingKind.PICKUP
     return RfqQuote(
         order.quote_id.hex(),
@@ -193,4 +209,8 @@ def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
         PriceSchema.from_minor(total.total_minor, currency),
         quote["until_ms"],
         quote.get("text", ""),
+        delivery_date=min(days.dates, default="") if days else "",
+        payment_terms=" / ".join(
+            describe_payment_method(method.name, method.kind, method.due_days) for method in payments
+        ),
     )

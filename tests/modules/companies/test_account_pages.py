@@ -100,8 +100,8 @@ async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> No
     (order,) = (await shop.node.execute(ListOrders(side="seller"))).orders
     assert "Send quote" in parse_page(await seller.get(f"/admin/orders/{order.id}?side=seller")).text
     assert 'value="1.60"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
-    answer = {"sku1": "w1", "price1": "1.20", "price2": "", "shipping_fee": "3", "days": "14"}
-    assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer | {"price1": "x"})).status == 400
+    answer = {"lines.0.item": "w1", "lines.0.price": "1.20", "lines.1.price": "", "shipping": "3"}
+    assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer | {"lines.0.price": "x"})).status == 400
     assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer)).status == 303
     assert 'value="1.20"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
     assert [email["Subject"] for email in await take_emails(shop)] == ["New quote"]

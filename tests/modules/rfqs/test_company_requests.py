@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
-
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.companies.tables import PurchaseStatus
 from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs import service as requests
-from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, QuoteRfq, RfqView, SendRfq
+from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, SendRfq
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.shop.buyers.guests import retention
-from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment, create_company_environment
+from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment
+from tests.modules.rfqs.quoting import FLOUR_LINE, ITEMS, get_quote_id, quote, send, view
 from tests.support.module_hooks import list_obligations
 from tests.support.order_environment import ADDRESS
 from tests.support.rpc import rpc
@@ -23,36 +20,7 @@ from tests.support.rpc import rpc
 pytestmark = pytest.mark.quick
 
 
-ITEMS = ["10 kg flour", "Oven setup"]
-FLOUR_LINE = {"item": 1, "sku": "flour", "unit_price": "2.14"}
 SETUP_LINE = {"item": 2, "sku": "", "unit_price": "50", "tax_rate": "19"}
-
-
-@pytest.fixture
-def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
-    env = create_company_environment(tmp_path, ("cleo",))
-    yield env
-    env.shop.net.close()
-
-
-def send(env: CompanyEnvironment) -> str:
-    sellers = [env.shop.net[name].member_id for name in ("anna", "cleo")]
-    return env.act(rfqs.send_rfq, env.user_ids[RITA], SendRfq((), "Spring", ITEMS), sellers, 0).hex()
-
-
-def quote(env: CompanyEnvironment, seller: str, *lines: dict[str, Any], **terms: Any) -> Any:
-    (received,) = env.shop.net.run_operation(seller, rpc(ListRfqQuotes))["received"]
-    return env.shop.post.execute(seller, rpc(QuoteRfq), order=received["id"], lines=list(lines), **terms)
-
-
-def view(env: CompanyEnvironment, rfq: str, account_id: int | None = None) -> RfqView:
-    return env.call(lambda tx, context: requests.load_rfq(tx, context, account_id or env.company.account_id, rfq))
-
-
-def get_quote_id(env: CompanyEnvironment, rfq: str) -> str:
-    answer = view(env, rfq).answers[0]
-    assert answer.quote is not None
-    return answer.quote.id
 
 
 def test_quotes_are_compared_and_one_is_ordered_after_approval(env: CompanyEnvironment) -> None:
@@ -101,7 +69,7 @@ def test_replaced_or_expired_quote_is_never_ordered(env: CompanyEnvironment) -> 
 def test_invalid_answers_send_nothing(env: CompanyEnvironment) -> None:
     rfq = send(env)
     for lines, message in [
-        ([FLOUR_LINE | {"quantity": "51"}], "enough stock of flour"),
+        ([FLOUR_LINE | {"quantity": "51"}], "only 50 of flour"),
         ([FLOUR_LINE | {"sku": "nope"}], "no product"),
         ([FLOUR_LINE | {"item": 3}], "no item 3"),
         ([FLOUR_LINE, SETUP_LINE | {"tax_rate": ""}], "tax rate"),

@@ -1,0 +1,70 @@
+"""Compare quotes with what was requested, whatever the size of each seller's packs, and with each other."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from coopnode.common.units import BaseUnit
+from coopnode.modules.rfqs.rpc_schemas import RfqAnswer
+from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.node.catalog.unit_prices import get_listing_amount, get_pack_amount, parse_title_amount
+from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
+
+_MICRO = 1_000_000
+
+
+class RequestedItem(NamedTuple):
+    """One line of a request, with the number that it starts with."""
+
+    description: str
+    quantity: Quantity
+
+
+class NeededQuantity(NamedTuple):
+    """How many of a product's units of sale make up a requested item."""
+
+    quantity: Fraction
+    is_certain: bool = True
+    """False if a measure was requested and the product does not state its size."""
+
+
+def list_requested_items(request: RequestBody) -> list[RequestedItem]:
+    """Return the items of a request for quotation."""
+    pairs = zip(request["rfq"]["descriptions"], request["items"], strict=False)
+    return [RequestedItem(description, decode_decimal(quantity)) for description, (_sku, quantity) in pairs]
+
+
+def compute_needed_quantity(item: RequestedItem, line: QuoteLine) -> NeededQuantity:
+    """Return the quantity that a line needs to cover an item: 8 for "200 kg rye" in sacks of 25 kg."""
+    count = Fraction(item.quantity)
+    is_as_described = line["sku"].startswith("#") and item.description.startswith(line["title"])
+    parsed = parse_line(item.description)
+    if is_as_described or item.description.endswith(f"[{line['sku']}]") or not (parsed and parsed.quantity):
+        return NeededQuantity(count)
+    wanted = get_pack_amount(parsed.quantity.unit, parsed.quantity.milli)
+    if wanted is None:  # Boxes or hours.
+        return NeededQuantity(Fraction(parsed.quantity.milli, 1_000))
+    unit, wanted_micro = wanted
+    for size in (get_listing_amount(line), parse_title_amount(line["title"].casefold())):
+        if size is not None and size[0] is unit and size[1]:
+            return NeededQuantity(round(Fraction(wanted_micro, size[1]), 3))
+    if unit is BaseUnit.PIECE:
+        return NeededQuantity(Fraction(wanted_micro, _MICRO))
+    return NeededQuantity(max(count, Fraction(wanted_micro, _MICRO)), is_certain=False)
+
+
+def mark_lowest(answers: Sequence[RfqAnswer]) -> None:
+    """Mark the cheapest of several open quotes that cover the whole request. Pickup does not compete with delivery."""
+    complete = [
+        (answer, answer.quote)
+        for answer in answers
+        if answer.status == "quoted" and answer.quote and answer.quote.is_complete
+    ]
+    alike = [(answer, quote) for answer, quote in complete if quote.net_shipping is not None] or complete
+    if len(alike) > 1 and len({quote.total.currency for _answer, quote in alike}) == 1:
+        lowest_minor = min(quote.total.minor for _answer, quote in alike)
+        for answer, quote in alike:
+            answer.is_lowest = quote.total.minor == lowest_minor
