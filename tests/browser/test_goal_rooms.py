@@ -157,7 +157,7 @@ async def test_prospect_grows_revenue_by_19_million(browser: Browser, page: Page
 
     await open_tab(seller, "Offers")
     await check_tab(seller, "new-offer")
-    await submit(seller, "Make an offer", "Send offer", {"SKU or service": "crm", "Unit price": "9k EUR"})
+    await submit(seller, "Make an offer", "Send offer", {"Product or service": "crm", "Unit price": "9k EUR"})
     await open_tab(prospect, "Offers")
     await check_tab(prospect, "offers")
     await submit(prospect, "Accept offer", "Order with obligation to pay", {"Your email": "buyer@example.org"})
@@ -208,14 +208,17 @@ async def test_manager_takes_over_and_offers(browser: Browser, room_coop: RoomEn
         await context.add_cookies([{"name": name, "value": value, "url": shop.url}])
         page = await context.new_page()
         await page.goto(f"{shop.url}/admin/rooms/{room}?tab=plan")
-        await page.get_by_text("Hand over to after-sales").click()
+        await page.locator("#handover").get_by_text("Hand over to after-sales").click()
         await page.get_by_label("Colleague").select_option("a-manager")
         await page.get_by_role("button", name="Hand over").click()
         await open_tab(page, "Overview")
         await page.get_by_role("button", name="Acknowledge hand-over").click()
         await open_tab(page, "Offers")
         await submit(
-            page, "Make an offer", "Send offer", {"SKU or service": "Care", "Unit price": "90 EUR", "Days to pay": "30"}
+            page,
+            "Make an offer",
+            "Send offer",
+            {"Product or service": "Care", "Unit price": "90 EUR", "Days to pay": "30"},
         )
         await expect(page.get_by_role("heading", name="Offer from a-manager")).to_be_visible()
         await expect(page.get_by_text("Payment terms: Invoice, due in 30 days")).to_be_visible()

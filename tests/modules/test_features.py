@@ -40,6 +40,8 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
         entry.path for feature in list_shop_features() for entry in feature.menu if entry.position == LAST_POSITION
     }
     assert 20 < len(base - appended) <= 25
+    entry_points = {"/admin/rooms", "/admin/rfqs/quotes"}
+    assert entry_points < base
     for path in base:
         await member.get(path)
     assert await list_enabled(node) == ["assistants"]
@@ -50,7 +52,7 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
             assert f'href="{entry.path}"' in settings
             assert (await member.get(entry.path)).status == 200
         assert ((await member.post_form("/admin/features/disable", name=name)).status == 303) is module.has_switch
-    assert await list_destinations(member) == base
+    assert await list_destinations(member) == base - entry_points
 
 
 async def test_modules_without_a_switch_are_always_there(node: RunningNode, member: AdminSession) -> None:

@@ -31,14 +31,14 @@ MODULE = Module(
     },
     messages={"handlers": ["room"]},
     admin_routes={"admin": ["/admin/calendar", "/admin/rooms", "/admin/testimonials"]},
-    menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
+    menu=[MenuEntry("orders", Message("Goals"), "/admin/rooms", "purchasing:read", position=25, is_entry_point=True)],
     providers={
         "signed_table": {"room_entries": "integrity:ENTRIES"},
         "notification": {"room": "emails:build_notification"},
     },
     hooks={
         "pages": ["find_subscription_page"],
-        "hooks": ["erase_personal_data", "list_obligations"],
+        "hooks": ["advance_order", "erase_personal_data", "list_obligations"],
         "handlers": ["room_entries_added"],
         "privacy": ["build_privacy_fact"],
         "calendar": ["list_destinations"],

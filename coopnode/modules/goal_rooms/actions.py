@@ -201,7 +201,7 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 def choose_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Choose a scenario, replacing any earlier choice."""
     chosen = resolve_item(actor.room, get_text(form, "key"), SCENARIO)
-    previous = [other for other in actor.room.iter_items(SCENARIO) if other.get("chosen") and other is not chosen]
+    previous = [other for other in actor.room.iter_goal_items(SCENARIO) if other.get("chosen") and other is not chosen]
     choice = edit_item(chosen, chosen=True, reason=get_text(form, "reason"))
     return [*(edit_item(other, chosen=False) for other in previous), choice]
 
@@ -239,7 +239,7 @@ def hand_over(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     own_side = {participant.party for participant in room.participants.values() if participant.side == side}
     promises = [
         [item.get("text"), item.get("due_ms")]
-        for item in room.iter_items(COMMITMENT)
+        for item in room.iter_goal_items(COMMITMENT)
         if item.get("assignee") in own_side and _is_accepted(item)
     ]
     change = {"party": party, "proposal": room.adopted_proposal.proposal_id, "text": get_text(form, "text")}

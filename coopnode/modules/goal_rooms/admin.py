@@ -5,16 +5,15 @@ The room page and its forms are shared with guests.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from contextlib import suppress
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import translate_message
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas, seats
+from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas
 from coopnode.modules.goal_rooms import guests as room_guests
-from coopnode.modules.goal_rooms.room_templates import TEMPLATES
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
@@ -34,7 +33,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_list(request: web.Request, form: Form) -> PageValues:
         """List goal rooms with their pending actions and updates. `invite` preselects an invitee for a new room."""
         form = form or request.query
-        guest_key = _get_requested_link(admin, request)
+        room, _, seat = request.query.get("link", "").partition("-")
+        shown_guest = await _show_link(admin, request, room, seat)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, rpc_schemas.ListRoomGuests()).guests
@@ -43,23 +43,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "submitted": form,
                 "selected_ids": forms.parse_invitees(form),
                 "member_choices": forms.list_member_choices(catalog, node.context.member_id.hex()),
-                "templates": [(name, translate_message(template.label)) for name, template in TEMPLATES.items()],
                 "calendar_path": calendar.get_calendar_path(tx, node.context),
+                "can_send_email": bool(node.context.config.smtp_server),
                 "guests": guests,
-                "shown_guest": find_guest_link(tx, guests, guest_key),
+                "shown_guest": shown_guest,
             }
 
         return build
-
-    def find_guest_link(
-        tx: Transaction, guests: Iterable[rpc_schemas.HostedGuest], guest_key: str
-    ) -> rpc_schemas.GuestLink | None:
-        """Return a goal room guest's name and private link, or None. `guest_key` is "<room ID>-<guest ID>"."""
-        guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
-        if guest is None:
-            return None
-        token = seats.load_guest_token(tx, node.context, bytes.fromhex(guest.room), guest.seat)
-        return rpc_schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
@@ -79,10 +69,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_room(request: web.Request, form: Form) -> PageValues:
         room = request.match_info["room"]
         user = admin.get_user(request).username
-        _get_requested_link(admin, request)
+        link = await _show_link(admin, request, room, request.query.get("link", ""))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            return forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form, user=user)
+            path = f"{PATH}/{room}"
+            values = forms.build_room_context(tx, node.context, catalog, request, room, path, form, user=user)
+            return values | {"guest_token": link.access_token if link else ""}
 
         return build
 
@@ -138,8 +130,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, rpc_schemas.GetRoomFile)
 
 
-def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:
-    """Return which guest's private link to show. Its holder can act as that guest, so it needs write access."""
-    if link := request.query.get("link", ""):
-        admin.require_operation(request, rpc_schemas.PerformRoomAction)
-    return link
+async def _show_link(admin: AdminAuth, request: web.Request, room: str, seat: str) -> rpc_schemas.GuestLink | None:
+    """Return the private link of the guest in a *seat*, or None if there is no such guest."""
+    if seat in forms.GUEST_SEATS:
+        with suppress(NotFoundError):
+            return await admin.execute(request, rpc_schemas.ShowGuestLink(room, int(seat)))
+    return None

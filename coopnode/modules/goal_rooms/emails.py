@@ -1,22 +1,35 @@
 """Notifications about goal rooms, for the operator and for guests.
 
 Notifications pass through third-party servers, so they name neither the topic nor the people and only link to the
-details.
+details. The exceptions are a member's invitation and an order's confirmation, which make no sense without them.
 """
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import seats
+from coopnode.modules.goal_rooms.confirmations import CONFIRMATION_EVENT, VALID_DAYS, read_code
 from coopnode.modules.goal_rooms.notifications import NOTIFICATION_SCOPE, RoomNotificationKind
-from coopnode.modules.goal_rooms.service import MEMBER_SEAT
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT, load_room
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
+from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
+from coopnode.shop.buyers.guests.email_consent import (
+    CONSENT_REQUEST_EVENT,
+    EmailLinkPurpose,
+    identify_subscription,
+    make_link_path,
+)
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.notifications import guest_email
-from coopnode.shop.notifications.builders import build_link_notification
+from coopnode.shop.notifications.builders import build_link_notification, get_notification_id
 from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.content import EmailContent, EmailLink, EmailRow, EmailSection, render_text
 from coopnode.shop.notifications.tables.notifications import NotificationRow
 
 
@@ -30,7 +43,9 @@ def build_notification(
     rooms = tx.table(GoalRoomTable)
     room_id = notice.thread_id
     seat = int(notice.side.removeprefix(NOTIFICATION_SCOPE) or MEMBER_SEAT)
-    summary = "" if notice.event_kind == CONSENT_REQUEST_EVENT else describe_update(notice.event_kind)
+    summary = (
+        "" if notice.event_kind in (CONSENT_REQUEST_EVENT, CONFIRMATION_EVENT) else describe_update(notice.event_kind)
+    )
     details = {"kind": "room", "room": room_id.hex()}
     if seat == MEMBER_SEAT:
         page_url = f"{url}/admin/rooms/{room_id.hex()}"
@@ -38,10 +53,76 @@ def build_notification(
     guest = rooms.get_guest_by_seat(room_id, seat)
     if guest is None or not (access_token := seats.load_guest_token(tx, context, room_id, seat)):
         return None
+    if notice.event_kind == CONFIRMATION_EVENT:
+        return _build_confirmation(tx, context, notice, guest, url, f"{url}/room/{access_token}")
     label = _("Open the room here (do not share this link):")
     email = build_link_notification(context, notice, summary, f"{url}/room/{access_token}", details, link_label=label)
     subscription_id = seats.get_subscription_id(room_id, seat)
-    return guest_email.address_to_guest(tx, context, email, subscription_id, guest.email, url)
+    addressed = guest_email.address_to_guest(tx, context, email, subscription_id, guest.email, url)
+    if (
+        addressed
+        and notice.event_kind == CONSENT_REQUEST_EVENT
+        and (content := _write_invitation(tx, context, guest, url))
+    ):
+        return replace(addressed, subject=content.title, content=content, body=_build_body(notice, content))
+    return addressed
+
+
+def _build_body(notice: NotificationRow, content: EmailContent) -> Json:
+    return {"text": render_text(content), "event": notice.event_kind}
+
+
+def _write_invitation(tx: Transaction, context: NodeContext, guest: RoomGuestRow, url: str) -> EmailContent | None:
+    """Return this member's invitation, or None if someone else has brought the guest in.
+
+    It quotes only a goal that the member has approved. Otherwise a stranger could have this site mail any text.
+    """
+    loaded = load_room(tx, guest.room_id)[0]
+    member = make_party_id(context.member_id)
+    invitee = (
+        None if loaded is None else loaded.room.get_active_participant(make_party_id(context.member_id, guest.seat))
+    )
+    if loaded is None or invitee is None or loaded.entries[invitee.join_entry_id].entry.author != member:
+        return None
+    room = loaded.room
+    name = loaded.get_participant_name(member)
+    goals = [proposal.terms["goal"] for proposal in room.proposals.values() if member in proposal.agreed]
+    subscription = identify_subscription(context, seats.get_subscription_id(guest.room_id, guest.seat), guest.email)
+    link = f"{url}{make_link_path(context, EmailLinkPurpose.CONFIRM, subscription)}?invitation=1"
+    sections = [
+        EmailSection(
+            lines=[_("{name} has set up a private page to plan this with you:", name=name)],
+            quote=goals[-1] if goals else room.title,
+        ),
+        EmailSection(
+            lines=[_("There you can follow the goal, the plan and the offers. You need no account.")],
+            button=EmailLink(_("Open invitation"), link),
+        ),
+    ]
+    return EmailContent(_("{name} invites you: {title}", name=name, title=room.title), sections)
+
+
+def _build_confirmation(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, guest: RoomGuestRow, url: str, room_url: str
+) -> OutgoingNotification | None:
+    fields = read_code(context, guest, notice.event_id)
+    loaded = load_room(tx, guest.room_id)[0]
+    if fields is None or loaded is None or (item := loaded.room.items.get(bytes.fromhex(fields["key"]))) is None:
+        return None
+    seller = CatalogReader(tx, context).get_member_name(get_party_member_id(item.author))
+    section = EmailSection(
+        lines=[
+            _("Nothing is ordered until you confirm. The link works for {days} days.", days=VALID_DAYS),
+            _("Do not forward this email."),
+        ],
+        totals=[EmailRow(_("Total"), fields["total"], is_total=True)],
+        button=EmailLink(_("Review and confirm"), f"{room_url}?tab=offers&confirmation={notice.event_id}"),
+    )
+    content = EmailContent(_("Confirm your order from {name}", name=seller), [section])
+    email = OutgoingNotification(
+        get_notification_id(notice), _build_body(notice, content), content.title, content=content
+    )
+    return guest_email.address_with_stop_link(context, email, fields["email"], url, EmailPurpose.ORDER, notice.sender)
 
 
 def describe_update(kind: str) -> str:

@@ -20,6 +20,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders import descriptions as order_descriptions
+from coopnode.shop.orders.offer_forms import format_number_input
 
 _ = i18n._
 WIDTH = 1_000
@@ -94,6 +95,8 @@ def format_update(value: str) -> str:
 
 def format_order_status(value: str) -> str:
     """Return the label for an order status. Unknown statuses are returned unchanged."""
+    if value == OrderStatus.REQUESTED:
+        return order_descriptions.get_status_label("order_pending")
     return order_descriptions.get_status_label(value) if value in set(OrderStatus) else value
 
 
@@ -106,11 +109,6 @@ def format_verdict(value: str) -> str:
         "missed": _("does not reach the goal"),
         "unknown": _("no line to compare with the goal"),
     }[value]
-
-
-def format_number_input(value: str | None) -> str:
-    """Format a decimal for a form field. "1.125" gets a fourth decimal, so that it cannot be read as 1125."""
-    return f"{value}0" if value and value[-4:-3] == "." else value or ""
 
 
 def list_participant_options(participants: Iterable[RoomParticipantSchema]) -> list[tuple[str, str]]:

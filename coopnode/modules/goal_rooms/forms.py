@@ -18,10 +18,19 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import files, operations, parsing, seats, service, testimonial_operations, views
+from coopnode.modules.goal_rooms import (
+    files,
+    offers,
+    operations,
+    parsing,
+    seats,
+    service,
+    testimonial_operations,
+    views,
+)
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
-from coopnode.modules.goal_rooms.schemas import FormFields
+from coopnode.modules.goal_rooms.schemas import FormFields, RoomActionResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.headers import download_response
@@ -168,6 +177,7 @@ def build_room_context(
         if len(items) > MAX_ITEMS_SHOWN:  # The viewer's own items are kept first, then the newest.
             shown = sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:]
             view = msgspec.structs.replace(view, **{name: tuple(shown)})
+    can_offer = get_tab(request) == "offers" and seat == MEMBER_SEAT and not view.is_buyer
     return {
         "room": view,
         "omitted_count": sum(max(0, len(items) - MAX_ITEMS_SHOWN) for items in lists.values()),
@@ -181,7 +191,10 @@ def build_room_context(
         "member_choices": list_member_choices(catalog, *(other.member for other in active if not other.is_guest)),
         "viewer": viewer.hex(),
         "staff_choices": [(name, name) for name in seats.list_invitable(tx, loaded.room, viewer)],
-        "payment_choices": list_offer_methods(tx) if get_tab(request) == "offers" else [],
+        "payment_choices": list_offer_methods(tx) if can_offer else [],
+        "offer_values": offers.build_offer_form(tx, context, loaded.room, request.query.get("edit", ""))
+        if can_offer
+        else {},
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),
         "is_public": bool(context.config.public_url),
@@ -196,6 +209,8 @@ def redirect_to_result(base_path: str, tab: str, result: object = None) -> web.R
     """After a goal room action, redirect to its tab, showing the private link of a guest who was just added."""
     if isinstance(result, schemas.RoomInvitation) and result.access_token:
         return see_other(base_path, tab=tab, link=str(result.seat))
+    if isinstance(result, RoomActionResponse) and result.needs_confirmation:
+        return see_other(base_path, tab=tab, emailed="1")
     return see_other(base_path) if tab == TABS[0] else see_other(base_path, tab=tab)
 
 

@@ -55,6 +55,18 @@ def _iter_guests(
         )
 
 
+def show_guest_link(tx: Transaction, context: NodeContext, request: schemas.ShowGuestLink) -> schemas.GuestLink:
+    """Return the current link of a guest whom this node hosts. Raises NotFoundError."""
+    summaries = tx.table(GoalRoomTable).list_guest_summaries()
+    matches = (row for row in summaries if row.seat == request.seat and _matches_room(row, request.room_id))
+    guests = list(_iter_guests(tx, context, matches))
+    if len(guests) != 1:
+        raise NotFoundError("Room not found. See `coopnode room list`.")
+    [guest] = guests
+    token = seats.load_guest_token(tx, context, bytes.fromhex(guest.room), guest.seat)
+    return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
+
+
 def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.ResetGuestLink) -> schemas.GuestLink:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     guest = _find_guest(tx, context, request.room, request.guest)
@@ -133,6 +145,7 @@ def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> 
 
 OPERATIONS = (
     query(schemas.ListRoomGuests, list_guests),
+    mutation(schemas.ShowGuestLink, show_guest_link),  # Queries are not audited.
     mutation(schemas.ResetGuestLink, reset_guest_link),
     mutation(schemas.EraseRoomGuest, erase_room_guest),
 )

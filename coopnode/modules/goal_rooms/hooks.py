@@ -8,8 +8,10 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import Erasure
+from coopnode.shop.orders import hooks as order_hooks
 
 
 @guest_hooks.erase_personal_data.implement
@@ -32,3 +34,13 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
         {row.room_id for row in (*rooms.list_summaries(), *rooms.list_guest_summaries()) if row.status == "open"}
     )
     return [Message("Open goal rooms: {count}", count=count)] if count else []
+
+
+@order_hooks.advance_order.implement
+def advance_order(tx: Transaction, local: order_hooks.LocalOrder) -> bool:
+    """Show the state of a sale in the room whose offer it accepts."""
+    if local.side is OrderSide.SELLER and "offer" in (local.order.request or {}):
+        from coopnode.modules.goal_rooms.offers import post_order_updates  # Few orders come from a room.
+
+        post_order_updates(local.mailbox)
+    return False

@@ -9,128 +9,89 @@ import logging
 import re
 from dataclasses import replace
 from itertools import count
+from typing import Any
 
 import msgspec
 
-from coopnode.common.country_defaults import has_net_prices
+from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message, _
-from coopnode.common.money import format_minor, parse_money, parse_tax_rate_input
-from coopnode.modules.goal_rooms import parsing, service
+from coopnode.common.money import format_minor, parse_money
+from coopnode.modules.goal_rooms import confirmations, parsing, service
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor, edit_item
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.steps import VOID_STATUSES, is_taken
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
-from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem, is_visitor_party
 from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party, make_party_id
-from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, RequestBody
+from coopnode.protocol.orders.bodies import RequestBody
+from coopnode.protocol.orders.events import validate_private_fields
 from coopnode.protocol.orders.totals import OrderTotal
-from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.protocol.treasury.statements import is_central_billing_enabled
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import notifications, offers
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT
-from coopnode.shop.orders.customer_accounts import get_accounts
-from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
+from coopnode.shop.orders.customers import prepare_customer
+from coopnode.shop.orders.offer_forms import OfferLineInput, OfferTermsInput, build_fields, submit_offer, suggest_fields
+from coopnode.shop.orders.offer_schemas import SellerOffer
+from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.orders.tables.offers import OfferTable
-from coopnode.shop.payments import methods
-from coopnode.shop.payments.status import DOOR, get_method_kind
+from coopnode.shop.payments.status import get_method_kind
 from coopnode.shop.payments.views import describe_payment_method
 
 log = logging.getLogger(__name__)
-DEFAULT_VALID_DAYS = 30
-VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELED.value})
-"""An offer whose order has one of these statuses can be accepted again."""
 ADDRESS_FIELDS = ("street", "postcode", "city", "region", "country")
 _LINE = re.compile(r"(?P<item>.+): (?:(?P<quantity>[^ ]+) x )?(?P<price>[^:+]+?)(?: \+ ?(?P<tax>[^:+]+))?")
 
 
 def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Make a binding offer. Each line names one of the member's SKUs, or describes something that is not listed."""
+    """Make a binding offer, which replaces the one with `key`. A line names a SKU, or something that is not listed."""
     tx = actor.mailbox.tx
     context = actor.mailbox.context
     if is_visitor_party(actor.party) or make_party_id(context.member_id) == actor.room.buyer:
         raise InvalidInputError("Only a member of the co-op other than the buyer can make an offer.")
-    terms = SellerTerms(tx, context, context.member_id)
-    items = list[OfferItem]()
-    currency = ""
-    is_net = has_net_prices(get_shop_country(tx, context))
-    for row in parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"):
+    replaced = parsing.resolve_item(actor.room, key, OFFER) if (key := get_text(form, "key")) else None
+    if replaced is not None and replaced.author != actor.party:
+        raise InvalidInputError("You can revise only your own offers. Make a new one instead.")
+    terms = OfferTermsInput(**{name: get_text(form, name) for name in OfferTermsInput.__struct_fields__})
+    lines = []
+    for number, row in enumerate(parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"), 1):
         name = " ".join(require_text(row, "item", Message("Describe your offer.")).split())
-        listing = terms.get_listing(name)
-        price_minor, line_currency = parse_money(
-            get_text(row, "price"), currency or (listing or {}).get("currency", "")
+        line = OfferLineInput(
+            number=number,
+            sku=name,
+            title=name,
+            quantity=decode_decimal(parsing.parse_decimal(get_text(row, "quantity") or "1")),
+            price=get_text(row, "price"),
+            tax=get_text(row, "tax"),
+            is_service=not terms.shipping,
         )
-        if line_currency != (currency := currency or line_currency):
-            raise InvalidInputError("An offer needs exactly one currency. Make a separate offer for each.")
-        tax_bp = parse_tax_rate_input(row["tax"]) if get_text(row, "tax") else None
-        if isinstance(tax_bp, str):
-            raise InvalidInputError("Enter a tax rate with at most two decimals.")
-        if listing is not None and tax_bp is not None:
-            raise InvalidInputError("'{sku}' is taxed as in your catalog. Leave its tax rate empty.", sku=name)
-        quantity = decode_decimal(parsing.parse_decimal(get_text(row, "quantity") or "1"))
-        sku = name if listing is not None else f"offer-line-{len(items) + 1}"
-        tax_included = tax_bp is None and not is_net
-        items.append(OfferItem(sku, quantity, price_minor, name, tax_bp, tax_included, not get_text(form, "shipping")))
-    fee_minor, fee_currency = parse_money(fee, currency) if (fee := get_text(form, "shipping")) else (None, currency)
-    if fee_currency != currency:
-        raise InvalidInputError("An offer needs exactly one currency. Make a separate offer for each.")
-    last_day_ms = (
-        parsing.get_date_ms(form, "expires", actor.now_ms) or (actor.now_ms // DAY_MS + DEFAULT_VALID_DAYS) * DAY_MS
+        lines.append(line)
+    previous = None if replaced is None else decode_quote(replaced)
+    offer = submit_offer(
+        tx, context, lines, msgspec.structs.replace(terms, text=""), buyer=actor.room.buyer, replaces=previous
     )
-    offer = offers.create_offer(
-        tx,
-        context,
-        items,
-        buyer=actor.room.buyer,
-        until_ms=last_day_ms + DAY_MS - 1,
-        currency=currency,
-        shipping_fee_minor=fee_minor,
-        is_shipping_net=is_net,
-        payment=_parse_payment(actor, form, currency),
-    )
-    change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": get_text(form, "text")})
+    change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": terms.text})
     tx.table(GoalRoomTable).add_offer(actor.room.room_id, change["key"], bytes.fromhex(offer.id))
-    return [change]
+    return [change] if replaced is None else [edit_item(replaced, deleted=True), change]
 
 
-def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> QuotedPayment | None:
-    """Return an offer's payment terms, by default the seller's usual ones. None stands for the monthly statement."""
-    tx = actor.mailbox.tx
-    context = actor.mailbox.context
-    buyer = actor.room.buyer
-    name = get_line(form, "payment")
-    days = get_text(form, "payment_days")
-    if not is_guest_party(buyer) and is_central_billing_enabled(context.require_state().policy):
-        if name or days:
-            raise InvalidInputError("Members pay through the monthly statement. Leave the payment terms empty.")
-        return None
-    own = (
-        methods.list_offer_methods(tx) if name or days else methods.load_payment_methods(tx) or methods.DEFAULT_METHODS
-    )
-    account = (
-        None if is_guest_party(buyer) else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
-    )
-    own = [method for method in own if method.kind != DOOR]  # An offer has shipping of its own.
-    own = methods.filter_methods(own, currency, is_guest=is_guest_party(buyer), can_collect=True)
-    own = sorted(methods.apply_trade_terms(own, account, currency), key=lambda method: method.kind == "pickup")
-    quoted = [methods.build_confirmed_offer(tx, context, method) for method in own]
-    delivery: QuotedShipping = {"name": "", "kind": "ship" if get_text(form, "shipping") else "pickup", "fee_minor": 0}
-    quote: QuoteBody = {"payment_methods": quoted, "shipping_methods": [delivery]}
-    choice = methods.choose_payment_method(quote, {"shipping_method": 0}, name or ("invoice" if days else ""))
-    method = quoted[choice["payment_method"]]
-    if days and (method["kind"] != "invoice" or not re.fullmatch("[0-9]{1,3}", days) or int(days) > 365):
-        raise InvalidInputError("Enter 0 to 365 days to pay, and only for payment by invoice.")
-    return {"name": method["name"], "kind": method["kind"], "due_days": int(days or method.get("due_days", 0))}
+def build_offer_form(tx: Transaction, context: NodeContext, room: GoalRoom, key: str) -> dict[str, str]:
+    """Return the form that revises this member's offer with *key*, or else the one for a new offer."""
+    terms = SellerTerms(tx, context, context.member_id)
+    for item in room.iter_goal_items(OFFER):
+        is_own = get_party_member_id(item.author) == context.member_id
+        if item.key.hex() == key and is_own and (offer := decode_quote(item)):
+            rows = {sku: row for row, (sku, _quantity) in enumerate(offer.items)}
+            return build_fields(terms, offer, rows) | {"key": key, "text": item.get("text", "")}
+    return suggest_fields(terms, {}, _get_destination(tx, context, room))
 
 
 def describe_payment(offer: SellerOffer) -> str:
@@ -154,19 +115,31 @@ def estimate_total(
     tx: Transaction, context: NodeContext, room: GoalRoom, item: RoomItem, offer: SellerOffer
 ) -> OrderTotal:
     """Return an offer's total with the tax at the buyer's shop. A guest's address is unknown until they accept."""
-    destination: RequestBody = {}
-    if not is_guest_party(room.buyer):
-        destination = SellerTerms(tx, context, get_party_member_id(room.buyer)).tax_origin.to_destination()
-    return offers.estimate_total(SellerTerms(tx, context, get_party_member_id(item.author)), offer, destination)
+    seller = SellerTerms(tx, context, get_party_member_id(item.author))
+    return offers.estimate_total(seller, offer, _get_destination(tx, context, room))
+
+
+def _get_destination(tx: Transaction, context: NodeContext, room: GoalRoom) -> RequestBody:
+    if is_guest_party(room.buyer):
+        return {}
+    return SellerTerms(tx, context, get_party_member_id(room.buyer)).tax_origin.to_destination()
 
 
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details."""
+    """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details.
+
+    If this node sends email, a guest gets a link instead, and orders with the `confirmation` in it.
+    """
     tx = actor.mailbox.tx
     context = actor.mailbox.context
     room = actor.room
-    item = parsing.resolve_item(room, get_text(form, "key"), OFFER)
     is_guest = is_guest_party(actor.party)
+    guest = tx.table(GoalRoomTable).get_guest_by_seat(room.room_id, get_party_seat(actor.party))
+    if code := get_text(form, "confirmation"):
+        if guest is None or (confirmed := confirmations.read_code(context, guest, code)) is None:
+            raise InvalidInputError("This link has expired. Accept the offer again to get a new one.")
+        form = {**form, **confirmed}
+    item = parsing.resolve_item(room, get_text(form, "key"), OFFER)
     if actor.party != room.buyer:
         raise InvalidInputError("Only the buyer can accept an offer.")
     offer = decode_quote(item)
@@ -184,30 +157,52 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         )
     if "terms" in form and get_text(form, "terms") != describe_payment(offer):
         raise InvalidInputError("The payment terms have changed. Review the offer and accept it again.")
-    customer: dict[str, object] = {name: get_line(form, name) for name in ("name", "email") if get_text(form, name)}
-    if is_guest and len(customer) < 2:
-        raise InvalidInputError("Enter your name and email address for the order.")
-    if address := {name: get_line(form, name) for name in ADDRESS_FIELDS if get_text(form, name)}:
-        customer["shipping_address"] = address
-    elif is_guest and offer.delivery is not None:
-        raise InvalidInputError("This offer needs a shipping address.")
+    customer = _parse_customer(actor, form, offer, guest.email if guest else "")
+    if guest is not None and context.config.smtp_server and not code:
+        fields = {name: get_line(form, name) for name in ("name", *ADDRESS_FIELDS)}
+        fields |= {"key": item.key.hex(), "total": format_minor(*total), "email": customer["email"]}
+        confirmations.request_confirmation(tx, context, guest, fields)
+        return []
     draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer, total_minor)
     draft = replace(draft, thread_subject=repeatable.thread_subject)
     drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
     token = repeatable.access_token
-    checkout.check_out(tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT)
+    checkout.check_out(
+        tx,
+        context,
+        token,
+        drafts,
+        customer,
+        {},
+        seat=GUEST_SEAT if is_guest else MEMBER_SEAT,
+        verified_email=customer["email"].lower() if code else "",
+    )
     notifications.save_access_token(tx, context, checkout.hash_access_token(token), token)
     return []
+
+
+def _parse_customer(actor: RoomActor, form: ActionInput, offer: SellerOffer, known_email: str) -> dict[str, Any]:
+    """Return the buyer's details. They are checked now, so that a confirmation does not fail because of them."""
+    is_guest = is_guest_party(actor.party)
+    email = parse_email(get_line(form, "email")) or known_email
+    if known_email and email.lower() != known_email.lower():
+        raise InvalidInputError("Order with {email}, the address to which this room belongs.", email=known_email)
+    customer: dict[str, Any] = {"name": get_line(form, "name"), "email": email}
+    if is_guest and not all(customer.values()):
+        raise InvalidInputError("Enter your name and email address for the order.")
+    if address := {name: get_line(form, name) for name in ADDRESS_FIELDS if get_text(form, name)}:
+        customer["shipping_address"] = address
+    details = prepare_customer(actor.mailbox, customer, is_guest=is_guest)
+    if is_guest and offer.delivery is not None and details.shipping_address is None:
+        raise InvalidInputError("This offer needs a shipping address.")
+    with checking_input():
+        validate_private_fields(msgspec.to_builtins(details))
+    return customer
 
 
 def has_lapsed(room: GoalRoom, item: RoomItem) -> bool:
     """Return whether an offer was deleted, or its author has left and so can no longer delete it."""
     return not item.is_visible or room.get_active_participant(item.author) is None
-
-
-def is_taken(item: RoomItem) -> bool:
-    """Return whether the seller has reported a valid order for an offer."""
-    return item.get("status", OrderStatus.CANCELED.value) not in VOID_STATUSES
 
 
 def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> checkout.RepeatableCheckout:

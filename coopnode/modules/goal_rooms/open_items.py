@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import StrEnum
 
+from coopnode.modules.goal_rooms.steps import list_stored_steps
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, TASK
 from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomItem
 
@@ -24,7 +25,7 @@ def get_pending_actions(room: GoalRoom, party: bytes) -> list[PendingRoomAction]
         PendingRoomAction.SIGN: room.is_signer(party)
         and any(is_unanswered_by(proposal, party) for proposal in get_pending_proposals(room)),
         PendingRoomAction.COMMITMENT: any(
-            item.get("assignee") in parties and not item.is_answered for item in room.iter_items(COMMITMENT)
+            item.get("assignee") in parties and not item.is_answered for item in room.iter_goal_items(COMMITMENT)
         ),
         PendingRoomAction.HANDOVER: any(get_pending_handovers(room, other) for other in parties),
     }
@@ -33,7 +34,9 @@ def get_pending_actions(room: GoalRoom, party: bytes) -> list[PendingRoomAction]
 
 def get_pending_handovers(room: GoalRoom, party: bytes) -> list[bytes]:
     """Return the IDs of the hand-overs that await a participant. A side's later hand-over replaces its earlier ones."""
-    latest = {room.participants[handover.author].side: entry_id for entry_id, handover in room.handovers.items()}
+    latest = {
+        room.participants[handover.author].side: entry_id for entry_id, handover in room.get_goal_handovers().items()
+    }
     return [
         entry_id
         for entry_id in latest.values()
@@ -75,4 +78,10 @@ def iter_due_times(room: GoalRoom, party: bytes) -> Iterator[int]:
 
 def iter_unfinished(room: GoalRoom) -> Iterator[RoomItem]:
     """Yield a room's unfinished tasks and commitments."""
-    return (item for kind in (TASK, COMMITMENT) for item in room.iter_items(kind) if not is_finished(item))
+    return (item for item in (*list_tasks(room), *room.iter_goal_items(COMMITMENT)) if not is_finished(item))
+
+
+def list_tasks(room: GoalRoom) -> list[RoomItem]:
+    """Return the current goal's tasks, apart from the steps that follow from the room's state."""
+    stored_steps = list_stored_steps(room)
+    return [item for item in room.iter_goal_items(TASK) if item.key not in stored_steps]

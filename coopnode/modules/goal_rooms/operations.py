@@ -18,6 +18,7 @@ from coopnode.modules.goal_rooms import (
     guests,
     notifications,
     offers,
+    open_items,
     parsing,
     seats,
     service,
@@ -27,9 +28,10 @@ from coopnode.modules.goal_rooms import (
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor
 from coopnode.modules.goal_rooms.parsing import ActionInput
-from coopnode.modules.goal_rooms.room_templates import TEMPLATES
+from coopnode.modules.goal_rooms.room_templates import ONBOARDING, TEMPLATES, derive_kickoff_key
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.steps import is_taken
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.catalog.member_names import resolve_current_member
 from coopnode.node.catalog.queries import CatalogReader
@@ -44,6 +46,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_seat, is_guest_party
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.orders.offer_forms import OfferTermsInput
 from coopnode.shop.users.tables.users import UserTable
 from coopnode.shop.users.users import normalize_username
 
@@ -112,13 +115,14 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     room = actor.room
     tasks = list[tuple[str, bool, int | None]]()
     if template in TEMPLATES:
-        tasks += [(translate_message(task.title), task.is_for_buyer, task.days) for task in TEMPLATES[template].tasks]
+        tasks += [(translate_message(task.title), task.is_for_buyer, task.days) for task in TEMPLATES[template]]
     elif not is_guest_party(actor.party):
         source = service.resolve_room(actor.mailbox.tx, actor.mailbox.context, template).room
-        for item in source.iter_items(TASK):
+        start_ms = source.earlier_outcomes[-1].at_ms if source.earlier_outcomes else source.created_at_ms
+        for item in open_items.list_tasks(source):
             assignee = source.participants.get(item.get("assignee"))
             due_ms = item.get("due_ms")
-            days = due_ms and max(0, due_ms // DAY_MS - source.created_at_ms // DAY_MS)
+            days = due_ms and max(0, due_ms // DAY_MS - start_ms // DAY_MS)
             tasks.append((item.get("title"), assignee is not None and assignee.side == source.buyer, days))
     else:
         raise InvalidInputError("Choose a template: {names}.", names=", ".join(TEMPLATES))
@@ -133,6 +137,8 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
             party = None
         due_ms = None if days is None else (actor.now_ms // DAY_MS + days) * DAY_MS
         changes.append(actor.add_item(TASK, {"title": title, "assignee": party, "due_ms": due_ms}))
+    if template == ONBOARDING:
+        changes[0]["key"] = derive_kickoff_key(room)
     return changes
 
 
@@ -153,7 +159,12 @@ def perform_room_action(
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, get_party_seat(author))
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     view = views.serialize_room(tx, context, loaded.room, lead, user=user)
-    return RoomActionResponse(**structs.asdict(view), key=key)
+    needs_confirmation = False
+    if request.action == "accept_offer" and not request.data.get("confirmation"):
+        item = parsing.resolve_item(loaded.room, parsing.get_text(request.data, "key"), OFFER)
+        is_ordered = any(offer.key == item.key.hex() and offer.order_path for offer in view.offers)
+        needs_confirmation = is_guest_party(lead) and bool(context.config.smtp_server) and not is_ordered
+    return RoomActionResponse(**structs.asdict(view), key=key, needs_confirmation=needs_confirmation)
 
 
 def invite_participant(tx: Transaction, context: NodeContext, request: schemas.InviteToRoom) -> schemas.RoomInvitation:
@@ -213,7 +224,7 @@ class RoomAction(NamedTuple):
 
 def _remove_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item = parsing.resolve_item(actor.room, parsing.get_text(form, "key"))
-    if item.kind == OFFER and offers.is_taken(item):
+    if item.kind == OFFER and is_taken(item):
         raise InvalidInputError("This offer has already been ordered. Change or cancel the order instead.")
     return [actions.edit_item(item, deleted=True)]
 
@@ -230,8 +241,10 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "save_task": RoomAction(actions.save_task, ("title", "text", "assignee", "due", "status", "key")),
     "save_commitment": RoomAction(actions.save_commitment, ("text", "assignee", "due", "key")),
     "answer_commitment": RoomAction(actions.answer_commitment, ("key", "response", "reason")),
-    "add_offer": RoomAction(offers.add_offer, ("text", "lines", "shipping", "expires", "payment", "payment_days")),
-    "accept_offer": RoomAction(offers.accept_offer, ("key", "total", "terms", "name", "email", *offers.ADDRESS_FIELDS)),
+    "add_offer": RoomAction(offers.add_offer, ("key", "lines", *OfferTermsInput.__struct_fields__)),
+    "accept_offer": RoomAction(
+        offers.accept_offer, ("key", "total", "terms", "name", "email", *offers.ADDRESS_FIELDS, "confirmation")
+    ),
     "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
     "acknowledge": RoomAction(actions.acknowledge_handover, ()),
     "add_reading": RoomAction(actions.add_reading, ("metric", "value", "date", "text")),
@@ -246,9 +259,10 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
 
 def _choose_author(room: GoalRoom, lead: bytes, request: schemas.PerformRoomAction) -> bytes:
     """Return in whose name an action is written. What only the business can do, its staff do in its name."""
-    if request.action in ("remove_item", "answer_commitment") and (team := room.list_staff(lead)):
-        item = parsing.resolve_item(room, parsing.get_text(request.data, "key"))
-        if request.action == "remove_item":
+    key = parsing.get_text(request.data, "key")
+    if key and request.action in ("add_offer", "remove_item", "answer_commitment") and (team := room.list_staff(lead)):
+        item = parsing.resolve_item(room, key)
+        if request.action != "answer_commitment":
             return next((other.party for other in team if other.party == item.author), lead)
         if item.get("assignee") == lead:
             return lead

@@ -18,7 +18,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import forms, guests, operations, seats, service
+from coopnode.modules.goal_rooms import confirmations, forms, guests, operations, seats, service
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
@@ -107,6 +107,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         room_path = _get_room_path(request)
         room = guest.room_id.hex()
         subscription_id = seats.get_subscription_id(guest.room_id, guest.seat)
+        code = form.get("confirmation") or request.query.get("confirmation", "")
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = forms.build_room_context(tx, node.context, catalog, request, room, room_path, form, guest.seat)
@@ -117,6 +118,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
                 "qr_code": qr_code,
                 "email": guest.email,
+                "is_emailed": "emailed" in request.query,
+                "confirmation": code,
+                "pending_order": confirmations.read_code(node.context, guest, code) if code else None,
                 "email_consent": tx.table(EmailSubscriptionTable).get_consent(subscription_id).name,
                 "retention_days": node.context.config.guest_retention_days,
                 "inactive_days": max(node.context.config.guest_retention_days, retention.INACTIVE_DAYS),

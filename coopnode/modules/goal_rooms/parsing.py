@@ -16,6 +16,7 @@ from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_figure
 from coopnode.node.catalog import member_names
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.goal_rooms.changes import FILE
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 
 ActionInput = Mapping[str, Any]
@@ -186,10 +187,12 @@ def resolve_participant(room: GoalRoom, query: str, among: Sequence[bytes] | Non
 def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
     """Return the item, optionally of one kind, whose key or text begins with *query*.
 
-    Raises NotFoundError or InvalidInputError.
+    Of earlier goals, only files are found. Raises NotFoundError or InvalidInputError.
     """
     labels = {
-        key: get_item_label(item) for key, item in room.items.items() if item.is_visible and kind in ("", item.kind)
+        key: get_item_label(item)
+        for key, item in room.items.items()
+        if item.is_visible and kind in ("", item.kind) and (item.goal_number == room.goal_number or item.kind == FILE)
     }
     matches = find_by_prefix(labels, query)
     if not matches:

@@ -1,55 +1,40 @@
-"""Templates for new goal rooms. A template is a plan: tasks for each side, due some days after the room is opened."""
+"""Templates for new goal rooms. A template adds the tasks that `steps` cannot derive from the room's state."""
 
 from __future__ import annotations
 
+import hashlib
 from typing import NamedTuple
 
 from coopnode.common.i18n import Message
+from coopnode.protocol.goal_rooms.changes import ITEM_KEY_BYTES
+from coopnode.protocol.goal_rooms.models import GoalRoom
 
 
 class TemplateTask(NamedTuple):
-    """A task that a template adds to the plan."""
+    """A task that a template adds to the plan, due some days after the room is opened."""
 
     title: Message
     is_for_buyer: bool
     days: int
 
 
-class RoomTemplate(NamedTuple):
-    """A starting point for a goal room."""
-
-    label: Message
-    tasks: tuple[TemplateTask, ...]
-
-
-TEMPLATES = {
-    "sales": RoomTemplate(
-        Message("Sale: from first meeting to hand-over"),
-        (
-            TemplateTask(Message("Agree on the goal and success criteria"), True, 7),
-            TemplateTask(Message("Compare scenarios with the goal"), False, 14),
-            TemplateTask(Message("Send an offer"), False, 21),
-            TemplateTask(Message("Decide on the offer"), True, 35),
-            TemplateTask(Message("Hand over to after-sales"), False, 42),
-            TemplateTask(Message("Review the first results together"), False, 120),
-        ),
-    ),
-    "purchase": RoomTemplate(
-        Message("Purchase: compare offers from several sellers"),
-        (
-            TemplateTask(Message("Agree on the goal and success criteria"), True, 7),
-            TemplateTask(Message("Send an offer"), False, 21),
-            TemplateTask(Message("Compare scenarios with the goal"), True, 28),
-            TemplateTask(Message("Decide on the offer"), True, 35),
-        ),
-    ),
-    "onboarding": RoomTemplate(
-        Message("Onboarding: from kickoff to first results"),
-        (
-            TemplateTask(Message("Hold the kickoff meeting"), False, 7),
-            TemplateTask(Message("Measure the starting values"), True, 14),
-            TemplateTask(Message("Set up and train the team"), False, 30),
-            TemplateTask(Message("Review the first results together"), False, 90),
-        ),
+ONBOARDING = "onboarding"
+TEMPLATES: dict[str, tuple[TemplateTask, ...]] = {
+    "sales": (),
+    "purchase": (),
+    ONBOARDING: (
+        TemplateTask(Message("Hold the kickoff meeting"), False, 7),
+        TemplateTask(Message("Measure the starting values"), True, 14),
+        TemplateTask(Message("Set up and train the team"), False, 30),
     ),
 }
+
+
+def derive_kickoff_key(room: GoalRoom) -> bytes:
+    """Return the key of the onboarding template's first task, by which every participant's node recognizes it."""
+    return hashlib.sha256(b"kickoff" + room.room_id).digest()[:ITEM_KEY_BYTES]
+
+
+def is_onboarding(room: GoalRoom) -> bool:
+    """Return whether the current goal began after the sale, and so needs no offer."""
+    return not room.earlier_outcomes and derive_kickoff_key(room) in room.items

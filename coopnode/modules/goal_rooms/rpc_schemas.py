@@ -224,6 +224,14 @@ class GuestLink(Struct, kw_only=True):
     name: str
 
 
+class ShowGuestLink(RpcRequest[GuestLink], tag="room.guest.show_link"):
+    """Get a guest's private link. The audit log records it, because its holder can act as the guest."""
+
+    permission = Permission.PURCHASING_WRITE
+    room_id: str
+    seat: int
+
+
 class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
     """Replace a guest's private link and notify them by email."""
 

@@ -30,7 +30,9 @@ class OpenRoomRequest(ApiRequest, frozen=True, kw_only=True):
     name: Annotated[str, Meta(min_length=1, max_length=100, description="Your display name.")]
     title: Annotated[str, Meta(min_length=1, max_length=200, description="A short title.")]
     invite: Annotated[tuple[ShortText, ...], Meta(max_length=10, description="Members to invite, by name or ID.")] = ()
-    template: Annotated[ShortText, describe_field("`sales`, `purchase` or `onboarding`; empty for no plan.")] = ""
+    template: Annotated[
+        ShortText, describe_field("`onboarding` adds tasks; `sales` and `purchase` are the default.")
+    ] = ""
     goal: Annotated[
         FormFields | None, describe_field("The fields of the `propose` action; null to agree on a goal later.")
     ] = None
@@ -208,6 +210,8 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     total: PriceSchema
     tax: PriceSchema
     payment_terms: str
+    delivery_date: Annotated[str, describe_field("YYYY-MM-DD; empty unless the seller promises a day.")]
+    version: Annotated[int, describe_field("Above 1, it has replaced an earlier offer.")]
     expires_ms: TimestampMs
     is_expired: bool
     order_number: str
@@ -261,6 +265,27 @@ class GoalOutcomeSchema(ApiResponse, frozen=True, kw_only=True):
     at_ms: TimestampMs
 
 
+class EarlierGoalSchema(GoalOutcomeSchema, frozen=True, kw_only=True):
+    """A goal that a next one has followed, with what belongs to it."""
+
+    scenarios: tuple[RoomScenarioSchema, ...]
+    tasks: tuple[RoomTaskSchema, ...]
+    commitments: tuple[RoomCommitmentSchema, ...]
+    metrics: tuple[TrackedMetricSchema, ...]
+    offers: tuple[RoomOfferSchema, ...]
+    handovers: tuple[RoomHandoverSchema, ...]
+
+
+class RoomStepSchema(ApiResponse, frozen=True, kw_only=True):
+    """A step toward the current goal. It follows from the room's state, and cannot be edited."""
+
+    kind: Annotated[str, describe_field("goal, scenario, offer, order, handover or results.")]
+    title: str
+    is_done: bool
+    waiting_for: Annotated[tuple[str, ...], describe_field("Who can take it now.")]
+    is_mine: bool
+
+
 class RejectedRoomActionSchema(ApiResponse, frozen=True, kw_only=True):
     """An action in a goal room that broke the room's rules and had no effect."""
 
@@ -283,6 +308,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     status: Literal["open", "closed", "left"]
     pending_actions: Annotated[tuple[str, ...], describe_field("Actions awaiting you: sign, commitment, handover.")]
     due_ms: Annotated[TimestampMs | None, describe_field("The next due date among your assignments.")]
+    steps: tuple[RoomStepSchema, ...]
     participants: tuple[RoomParticipantSchema, ...]
     terms: Annotated[RoomTermsSchema | None, describe_field("The terms that everyone has signed.")]
     proposals: tuple[RoomTermsSchema, ...]
@@ -296,7 +322,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     handovers: tuple[RoomHandoverSchema, ...]
     messages: tuple[RoomMessageSchema, ...]
     outcome: GoalOutcomeSchema | None
-    earlier_outcomes: tuple[GoalOutcomeSchema, ...]
+    earlier_outcomes: tuple[EarlierGoalSchema, ...]
     rejected_changes: tuple[RejectedRoomActionSchema, ...]
     unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")] = ()
 
@@ -305,6 +331,7 @@ class RoomActionResponse(RoomResponse, frozen=True, kw_only=True):
     """A goal room's state after an action was performed in it."""
 
     key: Annotated[RoomItemKey | None, describe_field("The item that was added or changed.")]
+    needs_confirmation: Annotated[bool, describe_field("Whether the order waits for the link that was emailed to you.")]
 
 
 class OpenRoomResponse(RoomResponse, frozen=True, kw_only=True):

@@ -163,7 +163,7 @@ def _summarize_goal(room: GoalRoom, outcome: GoalOutcome) -> str:
 
 def _list_metrics(room: GoalRoom, outcome: GoalOutcome) -> list[MetricRow]:
     """Return name, unit, baseline, target and latest reading for each metric."""
-    readings = sorted(room.iter_items(READING), key=lambda reading: reading.get("date_ms"))
+    readings = sorted(room.iter_goal_items(READING), key=lambda reading: reading.get("date_ms"))
     last = {reading.get("metric"): reading.get("value") for reading in readings}
     return [
         (metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"]))

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from decimal import Decimal
 from typing import Any, Literal, TypedDict
 
 from msgspec import convert, structs
 
 from coopnode.common.i18n import translate_message
-from coopnode.modules.goal_rooms import offers, open_items, schemas, seats, what_if_tables
+from coopnode.modules.goal_rooms import offers, open_items, schemas, seats, steps, what_if_tables
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.node.catalog.queries import CatalogReader
@@ -21,7 +22,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO
 from coopnode.protocol.goal_rooms.models import (
     GoalOutcome,
     GoalProposal,
@@ -78,6 +79,7 @@ def serialize_room(
         status = "closed"
     else:
         status = "open"
+    current_offers = tuple(serializer.serialize_offers())
     return schemas.RoomResponse(
         room=room.room_id.hex(),
         title=room.title,
@@ -97,15 +99,16 @@ def serialize_room(
         ),
         declined_proposals=tuple(map(serializer.serialize_proposal, declined[-MAX_PROPOSALS:])),
         scenarios=tuple(serializer.serialize_scenarios()),
-        tasks=tuple(map(serializer.serialize_task, room.iter_items(TASK))),
-        commitments=tuple(map(serializer.serialize_commitment, room.iter_items(COMMITMENT))),
+        tasks=tuple(map(serializer.serialize_task, open_items.list_tasks(room))),
+        commitments=tuple(map(serializer.serialize_commitment, room.iter_goal_items(COMMITMENT))),
         metrics=tuple(serializer.serialize_metrics()),
-        offers=tuple(serializer.serialize_offers()),
+        offers=current_offers,
+        steps=tuple(serializer.serialize_steps(current_offers)),
         files=tuple(map(serializer.serialize_file, room.iter_items(FILE))),
         handovers=tuple(serializer.serialize_handovers()),
         messages=tuple(map(serializer.serialize_message, room.chat if is_complete else room.chat[-MAX_CHAT_MESSAGES:])),
         outcome=None if room.outcome is None else _serialize_outcome(room.outcome),
-        earlier_outcomes=tuple(map(_serialize_outcome, room.earlier_outcomes[-MAX_PROPOSALS:])),
+        earlier_outcomes=tuple(serializer.serialize_earlier_goals()),
         unreachable_members=tuple(sorted(map(CatalogReader(tx, context).get_member_name, unreachable))),
         rejected_changes=tuple(
             schemas.RejectedRoomActionSchema(
@@ -149,6 +152,41 @@ class _RoomSerializer:
             return ""
         participant = self._room.participants.get(party)
         return party.hex()[:12] if participant is None else participant.name
+
+    def serialize_steps(self, shown_offers: Sequence[schemas.RoomOfferSchema]) -> Iterator[schemas.RoomStepSchema]:
+        """Yield the current goal's steps. A closed goal has only those that were taken."""
+        room = self._room
+        items = [(offer, room.items[bytes.fromhex(offer.key)]) for offer in shown_offers]
+        ordered = [item for offer, item in items if offer.order_status]
+        unordered = [item for offer, item in items if not offer.order_status and not offer.is_expired]
+        for step in steps.iter_steps(room, unordered, ordered):
+            parties = [] if step.is_done else list(filter(room.get_active_participant, step.parties))
+            if step.is_done or room.outcome is None:
+                yield schemas.RoomStepSchema(
+                    kind=step.kind.value,
+                    title=translate_message(steps.TITLES[step.kind]),
+                    is_done=step.is_done,
+                    waiting_for=tuple(sorted(map(self.get_name, parties))),
+                    is_mine=self._viewer in parties or self._person in parties,
+                )
+
+    def serialize_earlier_goals(self) -> Iterator[schemas.EarlierGoalSchema]:
+        """Yield the latest of the earlier goals, oldest first. Together they get one budget for formulas."""
+        outcomes = self._room.earlier_outcomes
+        shown = list(enumerate(outcomes))[-MAX_PROPOSALS:]
+        for number, outcome in shown:
+            goal = GoalProposal(b"", self._room.buyer, outcome.at_ms, outcome.terms or {"metrics": []}, "")
+            room = replace(self._room, earlier_outcomes=outcomes[:number], outcome=outcome, adopted_proposal=goal)
+            earlier = _RoomSerializer(self._tx, self._context, room, self._viewer, self._person)
+            yield schemas.EarlierGoalSchema(
+                **structs.asdict(_serialize_outcome(outcome)),
+                scenarios=tuple(earlier.serialize_scenarios(budget_share=len(shown))),
+                tasks=tuple(map(earlier.serialize_task, open_items.list_tasks(room))),
+                commitments=tuple(map(earlier.serialize_commitment, room.iter_goal_items(COMMITMENT))),
+                metrics=tuple(earlier.serialize_metrics()),
+                offers=tuple(earlier.serialize_offers()),
+                handovers=tuple(earlier.serialize_handovers()),
+            )
 
     def serialize_participant(self, participant: RoomParticipant) -> schemas.RoomParticipantSchema:
         """Serialize a current or former participant."""
@@ -240,7 +278,7 @@ class _RoomSerializer:
     def serialize_handovers(self) -> Iterator[schemas.RoomHandoverSchema]:
         """Yield the latest hand-overs, newest first."""
         pending = open_items.get_pending_handovers(self._room, self._person)
-        for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
+        for entry_id, handover in list(reversed(self._room.get_goal_handovers().items()))[:MAX_PROPOSALS]:
             yield schemas.RoomHandoverSchema(
                 author=self.get_name(handover.author),
                 recipient=self.get_name(handover.recipient),
@@ -253,15 +291,15 @@ class _RoomSerializer:
                 needs_my_response=entry_id in pending,
             )
 
-    def serialize_scenarios(self) -> Iterator[schemas.RoomScenarioSchema]:
+    def serialize_scenarios(self, budget_share: int = 1) -> Iterator[schemas.RoomScenarioSchema]:
         """Yield the scenarios with their results, compared with the agreed goal or else the latest proposal."""
         goal = self._room.adopted_proposal or next(reversed(open_items.get_pending_proposals(self._room)), None)
         metrics = [] if goal is None else list(map(_serialize_metric, goal.terms["metrics"]))
-        steps_left = what_if_tables.MAX_ROOM_STEPS
-        for item in self._room.iter_items(SCENARIO):
+        steps_left = what_if_tables.MAX_ROOM_STEPS // budget_share
+        for item in self._room.iter_goal_items(SCENARIO):
             table = tuple(item.rows.items())
-            results, steps = what_if_tables.evaluate_table(table, min(steps_left, what_if_tables.MAX_TABLE_STEPS))
-            steps_left -= steps
+            results, used = what_if_tables.evaluate_table(table, min(steps_left, what_if_tables.MAX_TABLE_STEPS))
+            steps_left -= used
             rows = tuple(
                 schemas.ScenarioRowSchema(
                     name=name,
@@ -286,11 +324,11 @@ class _RoomSerializer:
 
     def serialize_offers(self) -> Iterator[schemas.RoomOfferSchema]:
         """Yield the valid offers. The buyer also sees an order that the seller has not reported yet."""
-        for item in self._room.iter_items(OFFER):
+        for item in self._room.iter_goal_items(OFFER):
             if (offer := offers.decode_quote(item)) is None:
                 continue
             number = item.get("number", "")
-            status = item.get("status") if offers.is_taken(item) else ""
+            status = item.get("status") if steps.is_taken(item) else ""
             path = ""
             if self._viewer == self._room.buyer:
                 found = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
@@ -318,6 +356,8 @@ class _RoomSerializer:
                 total=PriceSchema.from_minor(total.total_minor, currency),
                 tax=PriceSchema.from_minor(total.tax_minor, currency),
                 payment_terms=offers.describe_payment(offer),
+                delivery_date=offer.delivery_date,
+                version=offer.version,
                 expires_ms=offer.until_ms,
                 is_expired=offer.until_ms < self._now_ms or offers.has_lapsed(self._room, item),
                 order_number=number,
@@ -328,7 +368,7 @@ class _RoomSerializer:
     def serialize_metrics(self) -> Iterator[schemas.TrackedMetricSchema]:
         """Yield the metrics of the agreed goal with their measurements, oldest first."""
         adopted = self._room.adopted_proposal
-        items = sorted(self._room.iter_items(READING), key=lambda item: item.get("date_ms"))
+        items = sorted(self._room.iter_goal_items(READING), key=lambda item: item.get("date_ms"))
         for metric in map(_serialize_metric, [] if adopted is None else adopted.terms["metrics"]):
             readings = tuple(
                 schemas.MetricReadingSchema(

@@ -26,7 +26,7 @@ NOTICE_DAYS = 7
 """How long a sensitive change is shown on the owner's dashboard, and how long sending its notice is retried."""
 MAX_PAGE_SIZE = 1_000
 MAX_TARGET_CHARS = 300
-IDENTIFYING_FIELDS = ("action", "order", "sku", "proposal", "username", "role", "can_vote", "is_disabled")
+IDENTIFYING_FIELDS = ("action", "order", "sku", "proposal", "username", "role", "can_vote", "is_disabled", "room_id")
 
 
 class AuditEvent(msgspec.Struct, frozen=True):

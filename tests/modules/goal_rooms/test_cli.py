@@ -67,7 +67,9 @@ def test_seller_runs_a_room_on_the_command_line(room_env: RoomEnvironment, tmp_p
     )
     assert "Revenue: reaches the goal" in run("scenario set", "shop", "--row", "revenue = 3M")
     assert "Total  9000.00 EUR" in run("offer add", "crm: 9000 EUR")
-    assert re.search(r"Send an offer +solar +\S+ +done", run("task set", "send", "--status", "done"))
+    assert re.search(r"Send an offer +done", run("show"))
+    run("task add", "Send samples", "--assignee", "solar")
+    assert re.search(r"Send samples +solar +done", run("task set", "send", "--status", "done"))
     assert "commitment, accepted" in run("commitment add", "Live in May", "--assignee", "solar")
     (tmp_path / "notes.txt").write_text("Two ovens")
     run("file add", str(tmp_path / "notes.txt"))
@@ -83,7 +85,7 @@ def test_seller_runs_a_room_on_the_command_line(room_env: RoomEnvironment, tmp_p
     assert re.search(r"Customer success +left", run("participant remove", "Customer"))
     assert "Gil" in run_ok(solar, "room", "guest", "list")
     assert "/room/" in run("guest reset-link", "Gil")
-    assert len(solar.run_json("room", "show", "growth")["tasks"]) == 6
+    assert len(solar.run_json("room", "show", "growth")["tasks"]) == 1
 
 
 def test_buyer_runs_a_room_on_the_command_line(room_env: RoomEnvironment) -> None:

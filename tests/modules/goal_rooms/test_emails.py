@@ -6,10 +6,8 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
 from email.message import EmailMessage
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -22,9 +20,9 @@ from coopnode.shop.buyers.guests.email_consent import EmailSubscription
 from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
+from tests.modules.goal_rooms.selling import configure, due_notifications
 from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support.email_text import get_text
-from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
@@ -42,11 +40,6 @@ def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
     scenario.net.close()
 
 
-def configure(room_env: RoomEnvironment, name: str, **settings: Any) -> None:
-    context = room_env.net[name].context
-    context.config = replace(context.config, **settings)
-
-
 @asynccontextmanager
 async def running_notifier(room_env: RoomEnvironment, name: str) -> AsyncIterator[RunningNode]:
     async with serve_member(room_env.net, name) as node:
@@ -57,13 +50,6 @@ async def running_notifier(room_env: RoomEnvironment, name: str) -> AsyncIterato
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
-
-
-def due_notifications(
-    room_env: RoomEnvironment, name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL
-) -> list[Any]:
-    context = room_env.net[name].context
-    return context.database.read(get_due_notifications, context, "https://x", channel)
 
 
 async def test_member_is_notified_once_per_channel(
@@ -112,7 +98,8 @@ async def test_guest_is_emailed_only_between_confirming_and_unsubscribing(
     async with running_notifier(room_coop, "bakery") as node:
         await wait_until(lambda: not due_notifications(room_coop, "bakery"))
         (request,) = list_emails_to_gil(smtp)
-        assert not [word for word in (token, "Energy", "Gil") if word in get_text(request)]
+        assert request["Subject"] == "bakery invites you: Energy"
+        assert token not in get_text(request)
         code = get_link(node, request, "unsubscribe").rpartition("/")[2]
         assert (await node.request("POST", f"/email/confirm/{code}")).status == 404, "mail providers see this code"
         assert (await node.request("POST", get_link(node, request, "confirm"))).headers["Location"] == f"/room/{token}"
@@ -141,6 +128,7 @@ async def test_stranger_can_block_their_address(room_coop: RoomEnvironment, smtp
     async with running_notifier(room_coop, "bakery") as node:
         await wait_until(lambda: not due_notifications(room_coop, "bakery"))
         (request,) = smtp.received
+        assert not [word for word in ("Mallory", "pills") if word in request["Subject"] + get_text(request)]
         await node.request("POST", get_link(node, request, "unsubscribe"))
         room_coop.net.clock.tick(minutes=2 * 24 * 60)
         for address in ("GIL+shop@example.org", "rosa@example.org"):

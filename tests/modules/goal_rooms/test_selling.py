@@ -2,56 +2,37 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.goal_rooms import handlers, offers, service
-from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRoomGuests, ListRooms, PerformRoomAction
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRoomGuests, ListRooms
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart import checkout
-from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.payments import methods
 from coopnode.shop.payments.methods import save_payment_methods
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.shop.users.rpc_schemas import AddUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.modules.goal_rooms.selling import PROSPECT, act_as_ben, get_sale, make_offer, open_for_prospect
 from tests.shop.taxes.sample_shops import place_in_texas
 from tests.shop.treasury.treasury_coop import set_policy
 from tests.support.rpc import rpc
 
-PROSPECT = 1
-
-
-def open_for_prospect(room_env: RoomEnvironment, **fields: Any) -> str:
-    room = room_env.open_room("solar", prospect="Gil", goal=GOAL, **fields)
-    room_env.perform("solar", room, "agree", seat=PROSPECT)
-    return room
-
-
-def make_offer(room_env: RoomEnvironment, room: str, *lines: str, **fields: str) -> dict[str, str]:
-    offer = room_env.perform("solar", room, "add_offer", {"lines": lines, **fields})["offers"][-1]
-    return {"key": offer["key"], "total": offer["total"]["text"]}
-
-
-def get_sale(room_env: RoomEnvironment, room: str) -> Any:
-    room_env.converge(11)
-    number = room_env.view_room("solar", room)["offers"][-1]["order_number"]
-    return room_env.net.run_operation("solar", rpc(GetOrder), order=number)
-
 
 def test_seller_opens_a_room_from_a_template_or_an_earlier_room(room_env: RoomEnvironment) -> None:
-    first = open_for_prospect(room_env, template="sales")
+    first = open_for_prospect(room_env, template="onboarding")
     view = room_env.view_room("solar", first, seat=PROSPECT)
     assert (view["is_buyer"], view["terms"]["goal"]) == (True, "Halve the energy bill")
-    assert [task["assignee"] for task in view["tasks"]] == ["Gil", "solar", "solar", "Gil", "solar", "solar"]
+    assert [task["assignee"] for task in view["tasks"]] == ["solar", "Gil", "solar"]
+    assert [step["kind"] for step in view["steps"]] == ["goal", "results"]
     room_env.net.clock.tick(24 * 60)
     second = room_env.post.execute("solar", rpc(CreateRoom), title="Again", buyer="bakery", template=first)["room"]
     copy = room_env.view_room("bakery", second)
-    assert (copy["is_buyer"], copy["terms"], copy["tasks"][0]["assignee"]) == (True, None, "bakery")
+    assert (copy["is_buyer"], copy["terms"], copy["tasks"][1]["assignee"]) == (True, None, "bakery")
     assert [task["due_ms"] - 86_400_000 for task in copy["tasks"]] == [task["due_ms"] for task in view["tasks"]]
 
 
@@ -182,10 +163,6 @@ def test_member_invited_by_a_seller_gets_a_history_that_arrives_in_pieces(
     assert room_env.count_undelivered("solar") == room_env.count_undelivered("expert") == 0
     room_env.perform("bakery", room, "remove_participant", {"participant": "solar"})
     assert room_env.view_room("expert", room)["status"] == "left"
-
-
-def act_as_ben(room_env: RoomEnvironment, room: str, action: str, **data: Any) -> Any:
-    return room_env.post.execute("solar", rpc(PerformRoomAction), room=room, action=action, data=data, user="ben")
 
 
 def test_staff_take_over_and_make_offers_under_their_own_name(room_env: RoomEnvironment) -> None:

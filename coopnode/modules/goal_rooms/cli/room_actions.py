@@ -236,6 +236,8 @@ _add_command(
     click.option("--shipping", help="Shipping fee including tax. Default: nothing is shipped."),
     click.option("--payment", metavar="METHOD", help="A payment method. Default: your first other than pickup."),
     click.option("--days", "payment_days", help="Days to pay the invoice. Default: your usual terms."),
+    click.option("--delivery-date", metavar="DATE", help="Needed for goods that are not in stock yet."),
+    click.option("--replaces", "key", metavar="KEY", help="The offer that this one revises, which is withdrawn."),
     click.option("--expires", metavar="DATE", help="Last valid day. Default: in 30 days."),
     _TEXT,
 )

@@ -49,6 +49,8 @@ def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
         output.print_line(f"Action needed: {PENDING_MESSAGES[kind]}.")
     if room.unreachable_members:
         output.print_line(f"Not yet delivered to: {', '.join(room.unreachable_members)}. Your node keeps retrying.")
+    steps = [(step.title, "done" if step.is_done else "open", ", ".join(step.waiting_for)) for step in room.steps]
+    _print_table("Steps", ("step", "status", "waiting for"), steps)
     for print_section in (print_goal, print_scenarios, print_plan, print_offers, print_handovers, print_participants):
         print_section(room)
     files = [(file.key[:KEY_LENGTH], file.name, file.size, file.author) for file in room.files]
@@ -113,6 +115,7 @@ def print_offers(room: schemas.RoomResponse) -> None:
             [*rows, ("", "Total", offer.total.text)],
         )
         _print_text("Payment terms", offer.payment_terms)
+        _print_text("Delivery day", offer.delivery_date)
         output.print_line(
             f"Order {offer.order_number or 'status'}: {offer.order_status}."
             if offer.order_status
