@@ -112,13 +112,17 @@ class LocalRpcClient:
         self._lock.release()
 
     def _search(self, request: SearchListings) -> ListingSearchResponse:
+        from coopnode.node.catalog.models import SearchQuery
         from coopnode.node.catalog.search_service import SearchService
 
         indexer = SearchIndexer(self.context.data_dir.index, self.context.database)
         try:
             indexer.catch_up_sync()
             hits = self.context.database.read(
-                SearchService(indexer, self.context).search_listings, request.text, request.limit, request.offset
+                SearchService(indexer, self.context).search_listings,
+                SearchQuery(request.text),
+                request.limit,
+                request.offset,
             )
         finally:
             indexer.index.close()
