@@ -86,7 +86,7 @@ async def wait_for_sale(shop: RunningNode, status: str) -> str:
 async def grant_license(page: Page, mill: RunningNode, hardware: RunningNode) -> None:
     await log_in_seller(page, hardware)
     await page.goto(f"{hardware.url}/admin/payments")
-    await page.get_by_role("link", name="Joint payments").click()
+    await page.get_by_role("main").get_by_role("link", name="Joint payments").click()
     await page.get_by_label("Member", exact=True).fill("The Mill")
     await page.get_by_label("Most that they may owe you").fill("500")
     await page.get_by_role("button", name="Grant license").click()

@@ -11,6 +11,7 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.bills import operations as bill_operations
 from coopnode.modules.books import operations as book_operations
 from coopnode.modules.group_buys import operations as group_buy_operations
+from coopnode.modules.joint_payments import operations as joint_payment_operations
 from coopnode.modules.marketing import promotions
 from coopnode.modules.marketing.campaigns.rpc_schemas import AddCampaign
 from coopnode.modules.partners import operations as partner_operations
@@ -47,6 +48,7 @@ PACKAGES = tuple(
         partner_operations,
         promotions,
         bill_operations,
+        joint_payment_operations,
         book_operations,
         shipping_operations,
         amendment_operations,
@@ -83,6 +85,11 @@ INVOICE_SETTING_NAMES = (
     "tax_free_exports",
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
+    "joint_payment.license": {"member": "bert", "limit": "100", "currency": "EUR", "advance_only": True},
+    **{f"joint_payment.{name}": {"member": "bert"} for name in ("revoke", "accept", "stop")},
+    **{f"joint_payment.{name}": {"reference": "RF18"} for name in ("show", "record", "refund")},
+    "joint_payment.list": {"query": "bert", "page": 1},
+    "joint_payment.received": {"member": "bert", "amount": "1", "currency": "EUR", "date": "", "repayment": False},
     "shipping.list": {},
     "campaign.add": {"title": "a", "last_day": "2099-01-01"}
     | dict.fromkeys(("first_day", "text", "image", "code_prefix"), ""),

@@ -3,7 +3,7 @@
 See protocol/spec/collecting.md, and `shop.payments.joint` for how a joint payment is kept.
 """
 
-from coopnode.common.features import Module
+from coopnode.common.features import MenuEntry, Module
 from coopnode.common.i18n import Message
 
 MODULE = Module(
@@ -13,6 +13,7 @@ MODULE = Module(
     operations={"operations": ["joint_payment"]},
     subcommands={"payment joint": "cli:joint"},
     admin_routes={"admin": ["/admin/payments/joint"]},
+    menu=[MenuEntry("finance", Message("Joint payments"), "/admin/payments/joint", "payments:read")],
     hooks={
         "checkout": ["offer_joint_payment", "start_joint_payment"],
         "collector": ["advance_joint_payment", "advance_order"],

@@ -31,7 +31,9 @@ class CollectingBalances:
 
     def get_owed_minor(self, account: CollectingAccount) -> int:
         """Return what is collected and has not reached the seller; negative if they owe refunds to the collector."""
-        by_month = self._table.sum_by_month(account)
+        genesis = self._context.require_coop().genesis
+        # Earlier amounts are on the statements of the co-op that this one succeeds.
+        by_month = self._table.sum_by_month(account, genesis.time_ms if genesis.predecessors else 0)
         last_month = self._last_settled_months.get((account.seller, account.currency), 0) if by_month else 0
         billed_minor = sum(minor for month, minor in by_month.items() if month <= last_month)
         recent_minor = sum(by_month.values()) - billed_minor

@@ -69,20 +69,37 @@ add_operation(
     joint,
     schemas.GrantCollectingLicense,
     "Licensed {member}. They start collecting with `coopnode payment joint accept`.",
-    "'Farm Shop' 2000",
+    "coopnode payment joint license 'Farm Shop' 2000",
 )
-add_operation(joint, schemas.RevokeCollectingLicense, "{member} collects for no new order of yours.", "'Farm Shop'")
+add_operation(
+    joint,
+    schemas.RevokeCollectingLicense,
+    "{member} collects for no new order of yours.",
+    "coopnode payment joint revoke 'Farm Shop'",
+)
 add_operation(
     joint,
     schemas.StartCollecting,
     "You collect for {member} while you have their license. Check whether the law requires a payment license.",
-    "Mill",
+    "coopnode payment joint accept Mill",
 )
-add_operation(joint, schemas.StopCollecting, "Buyers now pay {member} separately.", "Mill")
-add_operation(joint, schemas.ListJointPayments, _print_list)
-add_operation(joint, schemas.GetJointPayment, _print_payment, _REFERENCE)
-add_operation(joint, schemas.RecordJointPayment, _print_payment, f"{_REFERENCE} --method cash", broadcast=True)
-add_operation(joint, schemas.RefundJointPayment, _print_payment, _REFERENCE, broadcast=True)
+add_operation(joint, schemas.StopCollecting, "Buyers now pay {member} separately.", "coopnode payment joint stop Mill")
+add_operation(joint, schemas.ListJointPayments, _print_list, "coopnode payment joint list")
+add_operation(joint, schemas.GetJointPayment, _print_payment, f"coopnode payment joint show {_REFERENCE}")
 add_operation(
-    joint, schemas.ConfirmRemittance, "Recorded. The collector owes {result.text}.", "'Farm Shop' 250", broadcast=True
+    joint,
+    schemas.RecordJointPayment,
+    _print_payment,
+    f"coopnode payment joint record {_REFERENCE} --method cash",
+    broadcast=True,
+)
+add_operation(
+    joint, schemas.RefundJointPayment, _print_payment, f"coopnode payment joint refund {_REFERENCE}", broadcast=True
+)
+add_operation(
+    joint,
+    schemas.ConfirmRemittance,
+    "Recorded. The collector owes {result.text}.",
+    "coopnode payment joint received 'Farm Shop' 250",
+    broadcast=True,
 )

@@ -102,8 +102,8 @@ class CollectingTable(FeatureTable):
         """Return all amounts, oldest first."""
         return self._select(CollectedAmountRow, "ORDER BY sent_ms, thread, id")
 
-    def sum_by_month(self, account: CollectingAccount) -> dict[int, int]:
+    def sum_by_month(self, account: CollectingAccount, since_ms: int) -> dict[int, int]:
         """Return what an account has added to each monthly statement."""
         total = "CAST(sum(amount_minor) AS BIGINT)"
-        sql = f"SELECT month, {total} FROM collected_amounts WHERE {_IN_ACCOUNT} GROUP BY month"
-        return dict(self._execute(sql, account).fetchall())
+        sql = f"SELECT month, {total} FROM collected_amounts WHERE {_IN_ACCOUNT} AND sent_ms >= ? GROUP BY month"
+        return dict(self._execute(sql, (*account, since_ms)).fetchall())

@@ -95,6 +95,8 @@ ACCESS = {
     "/admin/orders/bulk/print": ("OMFA", "OMFA"),
     # Money
     "/admin/payments": ("OMA", "O!"),
+    "/admin/payments/joint/": ("OMA", "OMA"),
+    "/admin/payments/joint/accept": ("", "O"),
     "/admin/sales": ("OMA", ""),
     "/admin/bank": ("OMA", "OMA"),
     "/admin/bills": ("OMA", "OMA"),

@@ -28,4 +28,4 @@ CREATE TABLE collected_amounts (
     method TEXT NOT NULL,
     PRIMARY KEY (thread, id)
 ) STRICT;
-CREATE INDEX collected_amounts_by_members ON collected_amounts (seller, collector, currency, month, amount_minor);
+CREATE INDEX collected_amounts_by_members ON collected_amounts (seller, collector, currency, month, sent_ms, amount_minor);
