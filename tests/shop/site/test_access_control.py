@@ -95,7 +95,7 @@ ACCESS = {
     "/admin/orders/bulk/print": ("OMFA", "OMFA"),
     # Money
     "/admin/payments": ("OMA", "O!"),
-    "/admin/payments/joint/": ("OMA", "OMA"),
+    **{f"/admin/payments/joint/{name}": ("OMA", "OMA") for name in ("revoke", "stop", "received", "{reference}")},
     "/admin/payments/joint/accept": ("", "O"),
     "/admin/sales": ("OMA", ""),
     "/admin/bank": ("OMA", "OMA"),
