@@ -11,6 +11,8 @@ import msgspec
 import pytest
 
 from coopnode.common.features import get_index
+from coopnode.modules.guides.confirmations import GUIDE_CONFIRMATION
+from coopnode.modules.marketing.promotions import PROMOTION
 from coopnode.node.catalog.forwarded_searches import AnySearch
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.protocol.catalog import office_records, records
@@ -31,7 +33,13 @@ def test_every_type_has_a_valid_seed() -> None:
     rows = seeds.list_records(bytes(20), bytes(20), 1)
     for collection, key, value in rows:
         records.encode_record(collection, key.format(0).encode(), value)
-    assert {row[0] for row in rows} == {*records._SCHEMAS, *records.MEMBERS_ONLY_COLLECTIONS, *office_records._SCHEMAS}
+    assert {row[0] for row in rows} == {
+        *records._SCHEMAS,
+        *records.MEMBERS_ONLY_COLLECTIONS,
+        *office_records._SCHEMAS,
+        GUIDE_CONFIRMATION,
+        PROMOTION,
+    }
     assert seeds.load_statements().keys() == STATEMENT_SCHEMAS.keys()
     assert seeds.load_wire_messages().keys() == MESSAGE_TYPES.keys()
     assert dict(seeds.list_direct_messages(bytes(20), bytes(20), "")).keys() == get_index("messages").keys()
