@@ -82,3 +82,13 @@ async def test_list_is_confirmed_without_javascript(browser: Browser, shop: Runn
     await page.get_by_role("button", name="Add all to cart").click()
     await expect(page.locator(".summary")).to_contain_text("€14.38")
     await context.close()
+
+
+async def test_changed_quantity_reaches_the_cart(page: Page, shop: RunningNode) -> None:
+    await choose_other_flour(page, shop)
+    await page.locator("#item0").get_by_label("Quantity").fill("3")
+    await expect(page.get_by_label("6 × Flour, wheat, 500 g")).to_be_checked()
+    total = await page.locator("#total .price").inner_text()
+    await page.get_by_role("button", name="Add all to cart").click()
+    await page.wait_for_url("**/cart?*")
+    await expect(page.get_by_role("main")).to_contain_text(total)

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from coopnode.common.money import format_money
+from coopnode.common.money import format_milli, format_money
+from coopnode.common.units import get_unit_symbol
 from coopnode.modules.shopping import labels, trip_export
 from coopnode.modules.shopping.cart_pricing import build_cart_item, build_trip_cart
 from coopnode.modules.shopping.match_models import SellerOffer
+from coopnode.modules.shopping.models import get_line_quantity
+from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.shop.cart.models import CartItem
@@ -30,6 +33,12 @@ def format_cart_offer(offer: SellerOffer) -> str:
     return "" if offer.cost_minor is None else _format_cart_item(build_cart_item(offer))
 
 
+def format_line_quantity(line: ShoppingListLine) -> tuple[str, str]:
+    """Return the value of a line's quantity field, and the symbol of its unit, if that has one."""
+    quantity = get_line_quantity(line)
+    return format_milli(quantity.milli), get_unit_symbol(quantity.unit) or ""
+
+
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
     """Return the form fields that add a shopping trip plan's items to the cart, with its shipping or pickup choices."""
     cart = build_trip_cart(plan)
@@ -48,6 +57,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "drawbacks": labels.describe_drawbacks,
     "geo_uri": get_geo_uri,
     "item_quantity": labels.format_item_quantity,
+    "line_quantity": format_line_quantity,
     "offer_quantity": labels.format_offer_quantity,
     "optimality_gap": format_optimality_gap,
     "plan_cart_fields": get_plan_cart_fields,

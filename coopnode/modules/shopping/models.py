@@ -11,19 +11,25 @@ import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from typing import Annotated
+
+import msgspec
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.text import parse_json
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.parser import parse
-from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.node.catalog.search import tokenizer
 
 MAX_LIST_ITEMS = 100
 """More than a household buys at once. Matching one item takes a few milliseconds."""
 _MAX_DECOMPRESSED_BYTES = 200_000
 MAX_PREFERRED_PRODUCTS = 50
+MAX_LINE_MILLI = 10**9
+_ONE_PACK = LineQuantity(1_000, "XPK")
 _MAX_LINK_VALUES = 20_000
+_LineMilli = Annotated[int, msgspec.Meta(gt=0, le=MAX_LINE_MILLI)]
 SerializedPreferences = dict[str, tuple[list[int], list[int]]]
 
 
@@ -35,13 +41,20 @@ class ShoppingList:
     """Free text, as entered."""
     preferences: Mapping[str, LinePreference] = field(default_factory=dict)
     """Keyed by `get_line_key`, so that they survive reordering and carry over to other lists."""
+    quantities_milli: Mapping[str, int] = field(default_factory=dict)
+    """What the buyer wants instead of a line's own quantity, in the same unit. Keyed by the line's text."""
 
     def parse_lines(self) -> list[ShoppingListLine]:
         """Parse the list. Raises InvalidInputError if it is too long."""
         parsed_lines = parse.parse_list(self.text, MAX_LIST_ITEMS)
         if len(parsed_lines) > MAX_LIST_ITEMS:
             raise InvalidInputError("A list can have at most {limit} items.", limit=MAX_LIST_ITEMS)
-        return parsed_lines
+        return list(map(self._apply_quantity, parsed_lines))
+
+    def _apply_quantity(self, line: ShoppingListLine) -> ShoppingListLine:
+        if milli := self.quantities_milli.get(line.raw):
+            return replace(line, quantity=LineQuantity(milli, get_line_quantity(line).unit))
+        return line
 
     def get_preference(self, line: ShoppingListLine) -> LinePreference:
         """Return the products that the buyer wants or excludes for a line of the shopping list."""
@@ -65,6 +78,11 @@ def decode_text_file(data: bytes) -> str:
         if "\0" not in text:  # NUL indicates a binary file.
             return text
     raise InvalidInputError("This is not a text file. Save the list as text or CSV.")
+
+
+def get_line_quantity(line: ShoppingListLine) -> LineQuantity:
+    """Return the quantity that a line states, or else one pack."""
+    return line.quantity or _ONE_PACK
 
 
 def get_line_key(line: ShoppingListLine) -> str:
@@ -98,11 +116,10 @@ def _parse_product_numbers(values: Iterable[object]) -> frozenset[int]:
 
 def encode_list_link(shopping_list: ShoppingList) -> str:
     """Encode a shopping list as URL-safe text."""
-    payload = json.dumps(
-        [shopping_list.text, serialize_preferences(shopping_list.preferences)],
-        ensure_ascii=False,
-        separators=(",", ":"),
-    )
+    parts: list[object] = [shopping_list.text, serialize_preferences(shopping_list.preferences)]
+    if shopping_list.quantities_milli:
+        parts.append(shopping_list.quantities_milli)
+    payload = json.dumps(parts, ensure_ascii=False, separators=(",", ":"))
     return urlsafe_b64encode(zlib.compress(payload.encode("utf-8", "replace"), 9)).rstrip(b"=").decode()
 
 
@@ -113,9 +130,10 @@ def decode_list_link(text: str) -> ShoppingList:
         decompressor = zlib.decompressobj()
         # The limit guards against decompression bombs.
         payload = parse_json(decompressor.decompress(data, _MAX_DECOMPRESSED_BYTES), _MAX_LINK_VALUES)
-        list_text, preferences = payload
+        list_text, preferences, *rest = payload
+        (quantities,) = msgspec.convert(rest or [{}], list[dict[str, _LineMilli]])
         if decompressor.unconsumed_tail or type(list_text) is not str:
             raise ValueError("not a shopping list")
-        return ShoppingList(list_text, deserialize_preferences(preferences))
-    except (ValueError, TypeError, zlib.error, RecursionError):
+        return ShoppingList(list_text, deserialize_preferences(preferences), quantities)
+    except (msgspec.ValidationError, ValueError, TypeError, zlib.error, RecursionError):
         raise InvalidInputError("This list link is invalid. Ask for a new one, or paste the list.") from None

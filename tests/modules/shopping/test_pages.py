@@ -228,3 +228,14 @@ async def test_invalid_trip_shows_form_error(shop: RunningNode) -> None:
         ({"text": " "}, "Enter the items you need"),
     ]:
         assert expected in parse_page(await post_list(shop, "/list/plan", **TRIP | field), 400).text
+
+
+async def test_changed_quantity_is_shown_before_it_is_bought(shop: RunningNode) -> None:
+    form = read_form(parse_page(await post_list(shop, text="2 kg wheat flour\nM8x40 bolts")))
+    changed = form | {"quantity0": "3", "quantity1": "4"}
+    page = parse_page(await shop.request("POST", "/cart/list", data=changed, headers={"Origin": shop.url}))
+    assert "The quantities have changed" in page.text
+    shared = read_form(parse_page(await post_list(shop, list=encoded_list(page))))
+    assert [shared[name].split(":")[2] for name in ("pick0", "pick1")] == ["3", "4"]
+    for text in ("0", "-1", "many", "9" * 12):
+        assert (await post_list(shop, **form, quantity0=text)).status == 400

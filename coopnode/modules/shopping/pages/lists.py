@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import translate_message
+from coopnode.common.money import parse_quantity
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.shopping import models, operations
@@ -50,15 +52,15 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """Show the shopping list form. A script prefills it when a shared link is opened."""
         return await render_list_form(services, request, PATH)
 
-    async def show_matches(request: web.Request) -> web.Response:
+    async def show_matches(request: web.Request, form: MultiForm | None = None) -> web.Response:
         """Show the proposal for a shopping list.
 
         The form supplies the list as `text`, as a `file`, or as an encoded `list` that includes the buyer's product
-        choices.
+        choices. *form* is a confirmation that has to be shown again.
         """
-        form: MultiForm = {}
+        is_repriced = form is not None
         try:
-            form = await read_multi_form(request)
+            form = form or await read_multi_form(request)
             shopping_list = await read_list(services, request, form)
             buyer_id = await auth.get_buyer_id(request)
             matches = await node.services.get(ShoppingService).match_list(
@@ -79,6 +81,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
                 "estimate": ListPricer(tx, node.context, catalog).price_proposal(matches),
+                "is_repriced": is_repriced,
                 "asks_partners": asks_partners,
                 "coverage": catalog.get_coverage(),
                 "note": listing_lookup.get_outage_note(node),
@@ -90,6 +93,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """Add the selected offers to the cart. The list is not matched again, so they are the ones that were shown."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_multi_form(request)
+        if _has_unpriced_quantity(form):
+            return await show_matches(request, form)
         await read_list(services, request, form)  # remembers the choices
         picks = (_get_text(form, f"pick{index}").partition(":")[2] for index in range(models.MAX_LIST_ITEMS))
         items = [parse_cart_item(text) for text in picks if text]
@@ -163,7 +168,28 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
     for index, line in enumerate(shopping_list.parse_lines()):
         if (preference := _read_choice(form, index)) is not None:
             shopping_list = shopping_list.with_preference(line, preference)
+        if milli := _read_quantity(form, index, models.get_line_quantity(line).milli):
+            shopping_list = replace(shopping_list, quantities_milli={**shopping_list.quantities_milli, line.raw: milli})
     return shopping_list
+
+
+def _read_quantity(form: MultiForm, index: int, current_milli: int) -> int | None:
+    """Return a line's new quantity in thousandths, or None if it is unchanged. Raises InvalidInputError."""
+    if f"quantity{index}" not in form:
+        return None
+    with suppress(ParseError):
+        milli = parse_quantity(_get_text(form, f"quantity{index}"), decimal=".")
+        if milli == current_milli:
+            return None
+        if 0 < milli <= models.MAX_LINE_MILLI:
+            return milli
+    raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
+
+
+def _has_unpriced_quantity(form: MultiForm) -> bool:
+    """Return whether a quantity has changed since the form's packs were counted."""
+    indexes = (index for index in range(models.MAX_LIST_ITEMS) if f"quantity{index}" in form)
+    return any(_get_text(form, f"quantity{index}") != _get_text(form, f"priced{index}") for index in indexes)
 
 
 def _read_choice(form: MultiForm, index: int) -> LinePreference | None:

@@ -17,8 +17,8 @@ if (listForm && /^[\w-]+$/.test(encodedList)) {
 // Renews a proposal's totals after each choice. If that fails, the "Update total" button stays.
 const proposal = document.querySelector("form.proposal");
 let latestPreview;
-proposal?.addEventListener("change", async ({ target }) => {
-  if (target.type !== "radio") return;
+let typingTimer;
+const renewProposal = async () => {
   const body = new URLSearchParams([...new FormData(proposal), ["preview", "1"]]);
   latestPreview = body;
   const html = await fetch(proposal.action, { method: "POST", body })
@@ -29,12 +29,33 @@ proposal?.addEventListener("change", async ({ target }) => {
   for (const part of proposal.querySelectorAll("[data-priced]")) {
     part.replaceChildren(...page.getElementById(part.id).childNodes);
   }
+  // Another quantity needs other packs.
+  for (const { value, dataset: { line } } of proposal.querySelectorAll("[data-line]")) {
+    const options = page.getElementById(`options${line}`);
+    const priced = proposal.elements[`priced${line}`];
+    if (!options || priced.value === value) continue;
+    const proposed = proposal.elements[`proposed${line}`];
+    const isChosen = body.get(`pick${line}`).split(":")[0] !== proposed.value;
+    if (!isChosen) proposed.value = page.querySelector(`[name=proposed${line}]`).value;
+    document.getElementById(options.id).replaceWith(options);
+    priced.value = value;
+  }
   for (const radio of proposal.querySelectorAll("[type=radio]")) radio.defaultChecked = radio.checked;
   // Saving, editing and sharing the list keep the choices.
   for (const field of document.querySelectorAll("form:not(.proposal) [name=list]")) {
     field.value = page.querySelector("[name=list]").value;
   }
   document.getElementById("share").href = page.getElementById("share").getAttribute("href");
+};
+proposal?.addEventListener("input", ({ target }) => {
+  if (!target.matches("[type=radio], [data-line]")) return;
+  latestPreview = undefined;
+  clearTimeout(typingTimer);
+  if (target.validity.valid) typingTimer = setTimeout(renewProposal, target.type === "radio" ? 0 : 250);
+});
+// Enter would press the form's first button, which plans a route.
+proposal?.addEventListener("keydown", (event) => {
+  if (event.key === "Enter" && event.target.matches("[data-line]")) event.preventDefault();
 });
 
 const plan = document.querySelector("[data-plan]");
