@@ -158,17 +158,10 @@ def match_headings(header: Sequence[str]) -> dict[str, list[int]]:
     return {field: indexes for field, indexes in columns.items() if indexes}
 
 
-def find_amount_field(heading: str) -> str:
-    """Return the field that a word in the heading of a column of numbers names, or ""."""
-    name = f" {normalize_name(re.sub('(?<=[a-z])(?=[A-Z])', ' ', heading))} "
-    if re.search(" fees? |gebuhr| frais |commission", name):
-        return "fee"
-    fields = [
-        field
-        for field in ("balance", "credit", "debit", "amount")
-        if any(f" {known} " in name or f" {known}s " in name for known in _KNOWN_HEADERS[field])
-    ]
-    return "amount" if fields[:2] == ["credit", "debit"] else "".join(fields[:1])
+def names_fee(heading: str) -> bool:
+    """Return whether a column of numbers may hold fees, which must not be proposed as the amount."""
+    name = normalize_name(re.sub("(?<=[a-z])(?=[A-Z])", " ", heading))
+    return re.search(" fees? |gebuhr| frais |commission", f" {name} ") is not None
 
 
 def get_header_currency(header: str) -> str:

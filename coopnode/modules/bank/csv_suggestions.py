@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from itertools import islice, pairwise, permutations
 
 from coopnode.modules.bank.csv_columns import (
-    find_amount_field,
     find_currency,
     is_money,
     match_headings,
+    names_fee,
     parse_hundredths,
     parse_sign,
     split_amount,
@@ -56,21 +56,18 @@ class _Columns:
 
     def assign_amounts(self) -> None:
         numbers = self._find(lambda cells: None not in map(parse_hundredths, cells))
-        named = {index: find_amount_field(self._header[index]) for index in numbers}
-        candidates = {
-            field: self._named.get(field) or [index for index in named if named[index] == field]
-            for field in _MONEY_FIELDS
-        }
+        fees = [index for index in numbers if names_fee(self._header[index])]
+        candidates = {field: self._named.get(field, []) for field in _MONEY_FIELDS}
         has_amount = any(any(self._cells[index]) for index in self._named.get("amount", ()))
         is_split = not candidates["amount"] or (candidates["credit"] and candidates["debit"] and not has_amount)
         for field in ("credit", "debit", "balance") if is_split else ("amount", "balance"):
             self._assign(field, candidates[field])
-        money = [index for index in numbers if named[index] != "fee" and any(map(is_money, self._cells[index]))]
+        money = [index for index in numbers if index not in fees and any(map(is_money, self._cells[index]))]
         self._assign_by_balance(money[:_MAX_COMPARED_COLUMNS])
         if {"amount", "credit", "debit"}.isdisjoint([*self.fields, *self.doubts.values()]):
             self._assign("amount", money)
-        for index in numbers:
-            if named[index] == "fee" and any(map(parse_hundredths, self._cells[index])):
+        for index in fees:
+            if any(map(parse_hundredths, self._cells[index])):
                 self.doubts[index] = "fee"
 
     def assign_marks(self) -> None:
