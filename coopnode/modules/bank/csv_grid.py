@@ -30,6 +30,7 @@ class StatementTarget:
     name = csv_suggestions.TARGET_NAME
     fields: Mapping[str, Message] = FIELD_LABELS
     repeatable_fields: Collection[str] = ("", "text")
+    matrix_fields: Sequence[str] = ()
     name_fields: Sequence[str] = ()
     result_label = Message("Transactions")
 

@@ -55,9 +55,9 @@ class CsvLayoutError(InvalidInputError):
             self.columns.append((example, table.recipe.fields.get(table.columns[index], "")))
 
 
-def read_csv(text: str, layout: CsvLayout) -> BankStatement:
+def read_csv(text: str, layout: CsvLayout, legacy_data: bytes = b"") -> BankStatement:
     """Return a CSV file as one statement. Raises ParseError if it is not a table, and otherwise CsvLayoutError."""
-    source = open_table(text, layout.recipes)
+    source = open_table(text, layout.recipes, legacy_data)
     # Tables without headings cannot be told apart, and here nobody sees how they are read.
     saved = layout.recipes.find(source.columns) if any(map(has_heading, source.columns)) else None
     table = apply_recipe(source, saved or propose_recipe(source.widen()).recipe)

@@ -8,7 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from functools import lru_cache
 from itertools import islice
@@ -18,6 +18,7 @@ from coopnode.common.errors import ParseError
 from coopnode.modules.bank.csv_columns import match_headings, parse_hundredths
 from coopnode.modules.bank.csv_locale import find_month
 from coopnode.shop.imports.grid.recipes import RecipeBook
+from coopnode.shop.imports.grid.shapes import find_saved_table
 from coopnode.shop.imports.table_sources import RawRow, TableHeader, TableSource, build_header
 
 DATE_ORDERS = ("dmy", "mdy", "ymd")
@@ -38,6 +39,24 @@ class BankTable(TableSource):
 
     text: str
     delimiter: str
+    legacy_data: bytes = b""
+    """The bytes of `text`, if they are not Unicode."""
+
+    def get_delimiter(self) -> str:
+        return self.delimiter
+
+    def select_delimiter(self, delimiter: str) -> TableSource:
+        return (
+            self if delimiter == self.delimiter else replace(self, delimiter=delimiter).select_header(self.header_row)
+        )
+
+    @property
+    def has_code_page(self) -> bool:
+        """Whether the file is not Unicode."""
+        return bool(self.legacy_data)
+
+    def select_code_page(self, code_page: str) -> TableSource:
+        return replace(self, text=self.legacy_data.decode(code_page, errors="replace"))
 
     def iter_raw_rows(self) -> Iterator[RawRow]:
         reader = csv.reader(io.StringIO(self.text, newline=""), skipinitialspace=True, delimiter=self.delimiter)
@@ -48,9 +67,14 @@ class BankTable(TableSource):
             raise ParseError("it is not a camt.053, MT940, OFX, BAI2 or CSV file") from error
 
 
-def open_table(text: str, recipes: RecipeBook) -> TableSource:
+def open_table(text: str, recipes: RecipeBook, legacy_data: bytes = b"") -> TableSource:
     """Find the delimiter and the header. Raises ParseError if the text has no table."""
-    table = BankTable(Path(), TableHeader(0, (), ()), text, max(_DELIMITERS, key=lambda char: _score(text, char)))
+    delimiter = max(_DELIMITERS, key=lambda char: _score(text, char))
+    table = _find_header(BankTable(Path(), TableHeader(0, (), ()), text, delimiter, legacy_data), recipes)
+    return find_saved_table(table, recipes) or table
+
+
+def _find_header(table: TableSource, recipes: RecipeBook) -> TableSource:
     rows = list(islice(table.iter_body(), _MAX_PREAMBLE_ROWS))
     widths = [sum(map(bool, row.cells)) for row in rows]
     if max(widths, default=0) < 2 or max(len(row.cells) for row in rows) > _MAX_COLUMNS:

@@ -44,9 +44,9 @@ def find_table(data: bytes, layout: CsvLayout) -> TableSource | None:
     """Return the table of a single CSV file, which may be zipped, or None. Raises InvalidInputError."""
     _check_size(len(data))
     content, *others = _unpack(data) or [data]
-    text = _decode(content, layout.country)
+    text, legacy_data = _decode(content, layout.country)
     with suppress(ParseError):  # `read_statements` reports it
-        return None if others or _find_reader(content, text) else open_table(text, layout.recipes)
+        return None if others or _find_reader(content, text) else open_table(text, layout.recipes, legacy_data)
     return None
 
 
@@ -80,9 +80,9 @@ def _unpack(data: bytes) -> list[bytes]:
 
 def _read_file(data: bytes, layout: CsvLayout) -> list[BankStatement]:
     try:
-        text = _decode(data, layout.country)
+        text, legacy_data = _decode(data, layout.country)
         read = _find_reader(data, text)
-        return read(text) if read else [read_csv(text, layout)]
+        return read(text) if read else [read_csv(text, layout, legacy_data)]
     except ParseError as error:
         raise InvalidInputError("This file cannot be read as a bank statement: {reason}.", reason=error) from error
 
@@ -117,11 +117,11 @@ def _is_mt940(text: str) -> bool:
     return bool(tag) and not _CSV_SYNTAX.search(preamble) and _MT940_BALANCE.search(text) is not None
 
 
-def _decode(data: bytes, country: str = "") -> str:
-    """Decode text. A wrong legacy code page can garble names, but not amounts or references."""
+def _decode(data: bytes, country: str = "") -> tuple[str, bytes]:
+    """Return the text, and its bytes if the code page is assumed. A wrong one garbles names, but not amounts."""
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16", errors="replace")
+        return data.decode("utf-16", errors="replace"), b""
     try:
-        return data.decode("utf-8-sig")
+        return data.decode("utf-8-sig"), b""
     except UnicodeDecodeError:
-        return data.decode(get_code_page(country), errors="replace")
+        return data.decode(get_code_page(country), errors="replace"), data

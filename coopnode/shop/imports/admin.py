@@ -86,8 +86,10 @@ class _ImportPage:
                 )
                 return await self._render(request, await self._create_target({}), error=reason)
             # Another program's export rarely states its currency and tax basis.
-            is_foreign = draft.table is not None and has_vendor_format(draft.table)
-            if draft.needs_review or (is_foreign and not target.options.dry_run):
+            is_assumed = draft.table is not None and (
+                has_vendor_format(draft.table) or await asyncio.to_thread(target.assumes_currency, draft.table)
+            )
+            if draft.needs_review or (is_assumed and not target.options.dry_run):
                 return await self._render(request, target, draft, is_quick=True)
             return await self._import(request, target, draft, confirmed=None)
 

@@ -11,7 +11,7 @@ import io
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -19,7 +19,7 @@ from typing import TextIO
 
 from coopnode.common.i18n import Message
 from coopnode.shop.imports import table_sources
-from coopnode.shop.imports.encodings import detect_encoding
+from coopnode.shop.imports.encodings import CODE_PAGES, detect_encoding
 from coopnode.shop.imports.models import BadRow, SourceRow
 
 DELIMITERS = ",;\t|"
@@ -36,6 +36,22 @@ class CsvTable(table_sources.TableSource):
 
     encoding: str
     delimiter: str
+
+    def get_delimiter(self) -> str:
+        return self.delimiter
+
+    def select_delimiter(self, delimiter: str) -> table_sources.TableSource:
+        return (
+            self if delimiter == self.delimiter else replace(self, delimiter=delimiter).select_header(self.header_row)
+        )
+
+    @property
+    def has_code_page(self) -> bool:
+        """Whether the file is not Unicode."""
+        return self.encoding in CODE_PAGES
+
+    def select_code_page(self, code_page: str) -> table_sources.TableSource:
+        return replace(self, encoding=code_page)
 
     def iter_raw_rows(self) -> Iterator[table_sources.RawRow | BadRow]:
         with self.path.open(encoding=self.encoding, errors="replace", newline="") as file:

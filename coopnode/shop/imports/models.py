@@ -22,6 +22,8 @@ DESCRIPTIVE_FIELDS = frozenset({
     "attributes",
 })  # fmt: skip
 """The listing fields that do not affect what a buyer pays. A flaw in one does not make its row invalid."""
+TABLE_ROWS = 10**7
+"""Added to the row numbers for each table to the left, if tables stand side by side."""
 SHEET_ROWS = 10**9
 """The row numbers of a further sheet are offset by its index times this."""
 MAX_NOTES = 100
@@ -299,5 +301,6 @@ def with_key(question: Message, key: object) -> Message:
 def describe_row_position(row: int, line: int | None) -> Message:
     """Format a row's position in the file for the import report."""
     if row > SHEET_ROWS:
-        return Message("sheet {sheet}, row {row}", sheet=row // SHEET_ROWS + 1, row=row % SHEET_ROWS)
+        return Message("sheet {sheet}, row {row}", sheet=row // SHEET_ROWS + 1, row=row % TABLE_ROWS)
+    row %= TABLE_ROWS
     return Message("row {row}", row=row) if line is None else Message("row {row} (line {line})", row=row, line=line)

@@ -16,8 +16,6 @@ from coopnode.common.money import find_currencies
 from coopnode.shop.imports import column_mapping, models, reader
 from coopnode.shop.imports.column_names import describe_price_column
 from coopnode.shop.imports.column_suggestions import propose_recipe
-from coopnode.shop.imports.csv_reader import CsvTable
-from coopnode.shop.imports.encodings import CODE_PAGES
 from coopnode.shop.imports.formats.importers import google_merchant
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
@@ -28,7 +26,6 @@ from coopnode.shop.imports.rpc_schemas import ImportReport
 from coopnode.shop.imports.table_sources import TableRow, TableSource
 
 _TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
-_CODE_PAGE = Setting("code_page", Message("Character set"), CODE_PAGES)
 _FRACTIONS = Setting(
     "fractions", Message("Prices such as 0.0259"), {"keep": Message("sell at 2.59 per 100")}, is_doubtful=True
 )
@@ -49,6 +46,7 @@ class ProductTarget:
         name: Message(column_mapping.FIELD_LABELS[name]) for name in (*_COMMON_FIELDS, *column_mapping.FIELD_LABELS)
     }
     repeatable_fields: Collection[str] = column_mapping.REPEATABLE_FIELDS
+    matrix_fields: Sequence[str] = column_mapping.PRICE_FIELDS
     name_fields: Sequence[str] = ("sku", "title")
     result_label = Message("What buyers will see")
 
@@ -77,8 +75,6 @@ class ProductTarget:
     def check(self, table: CorrectedTable, findings: Findings) -> Iterator[RowOutcome]:
         """Yield each product as buyers will see it, or why its row is not imported."""
         findings.settings = self._list_settings(table)
-        if isinstance(table.source, CsvTable) and table.source.encoding in CODE_PAGES:
-            findings.settings.append(_CODE_PAGE)
         reading = FileReading(
             self._data_dir, table.path, self.options, self._country, ImportReport(), self._now_ms, table
         )
@@ -89,11 +85,12 @@ class ProductTarget:
         if _FRACTIONS.name in table.recipe.settings:
             findings.settings.append(_FRACTIONS)
         price_column = "".join(table.recipe.find_columns("price"))
+        has_prices = bool(table.recipe.find_columns(*column_mapping.PRICE_FIELDS))
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
                 title = row.listing.get("title", row.sku)
                 details = describe_offer(row, self._country, is_brief=True)
-                if price_column and "price_minor" not in row.listing and not row.dated_prices:
+                if has_prices and "price_minor" not in row.listing and not row.dated_prices:
                     yield RowOutcome(row.row, "doubtful", _NO_PRICE, price_column, title, details)
                 else:
                     yield RowOutcome(row.row, "ready", title=title, details=details)
@@ -106,6 +103,10 @@ class ProductTarget:
         if table.max_rows is None:
             findings.questions = reading.ask()
             findings.notes = reading.list_notes()
+
+    def assumes_currency(self, table: CorrectedTable) -> bool:
+        """Return whether the table has prices whose currency it does not state."""
+        return any(setting.name == CURRENCY.name and setting.is_doubtful for setting in self._list_settings(table))
 
     def _list_settings(self, table: CorrectedTable) -> list[Setting]:
         """Return the settings with what the file says about them."""

@@ -3,6 +3,7 @@
 The fields are those of the native CSV format (`column_mapping.FIELD_LABELS`), and:
 
 - `discount_amount`: subtracted from the price, like `discount_percent` and within the sale's dates
+- `price_column`: the column that the price comes from, if the row is one cell of a price matrix
 - `tracked`: no if the quantity is not counted; `backorder`: yes if the product is sold when none is left
 - `quantity:LOCATION`: one column per location; the first becomes the default location
 - `image_urls:N`, `option_name:N` with `option_value:N`, `attribute:NAME`, and `weight:UNIT`
@@ -42,6 +43,7 @@ from coopnode.shop.imports.models import (
 )
 from coopnode.shop.imports.row_prices import RowPriceParser
 from coopnode.shop.imports.sizes import parse_size
+from coopnode.shop.imports.sku_index import DerivedSkus
 from coopnode.shop.imports.table_sources import TableRow
 
 NOT_PUBLISHED = Message("not published in the shop")
@@ -107,6 +109,7 @@ class ProductRowParser:
     def __init__(self, rules: RowRules, names: Mapping[str, str], context: ReadContext, decimal: str | None) -> None:
         self._rules = rules
         self._names = names
+        self._slugify = DerivedSkus().derive if rules.is_mapped else slugify
         self._decimal = decimal
         self._context = context
         self._withdrawals = [(name, re.compile(text, re.IGNORECASE), why) for name, text, why in rules.withdrawals]
@@ -158,7 +161,10 @@ class ProductRowParser:
                 return row.to_withdrawn_row(sku, NOT_PUBLISHED)
             return self._parse_listing(row, sku)
         except ParseError as error:
-            return row.to_bad_row(error.message)
+            cause = error.message
+            if "price_column" in row.cells and cause.values.get("column") == self._names["price"].casefold():
+                cause = Message("{column}: {reason}", column=row.get("price_column"), reason=cause.values["reason"])
+            return row.to_bad_row(cause)
 
     def _describe_layout_row(self, row: TableRow) -> Message | None:
         """Recognize the rows that people add for readers: headings, repeated headers and totals."""
@@ -180,7 +186,7 @@ class ProductRowParser:
         if "sku" in self._names and not is_required:
             self._context.report_remark(Message("a missing SKU was derived from the name"), row.number)
         parts = self._rules.sku_parts or (() if is_required else ("title", "variant_name", "pack", "unit"))
-        sku = slugify(*map(row.get, parts))
+        sku = self._slugify(*map(row.get, parts))
         if not sku:
             raise ParseError("has no title") if "title" in parts else ParseError("has no SKU")
         return sku

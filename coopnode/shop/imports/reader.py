@@ -24,6 +24,7 @@ from coopnode.shop.imports.formats import native_csv, ndjson
 from coopnode.shop.imports.formats.importers.registry import FORMATS as VENDOR_FORMATS
 from coopnode.shop.imports.grid.corrections import CorrectedTable, apply_recipe
 from coopnode.shop.imports.grid.recipes import KeepDuplicates, Recipe, RecipeBook
+from coopnode.shop.imports.grid.shapes import find_saved_table
 from coopnode.shop.imports.models import ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.table_sources import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.shop.imports.unsupported_formats import reject_unsupported_table
@@ -165,6 +166,8 @@ def open_file(path: Path, recipes: RecipeBook) -> ImportSource:
         )
 
     source = open_source(path, is_known_header)
+    if isinstance(source, TableSource) and (saved := find_saved_table(source, recipes)):
+        return saved
     if isinstance(source, TableSource) and not is_known_header(source.names):
         table = number_columns(source)
         return table if recipes.find(table.columns) else table.widen()

@@ -225,6 +225,8 @@ class FileReading:
             return
         if self._recipe.has_corrections:
             parts = [*map(_to_message, self._recipe.settings.values()), *map(describe_step, self._recipe.steps[:10])]
+            if self._recipe.second_table:
+                parts.append(Message("Tables side by side"))
             self._context.report_remark(
                 Message(
                     "Corrections applied: {steps}.", steps=join_messages(parts or [_to_message(self._recipe.sheet)])
@@ -304,7 +306,8 @@ class FileReading:
         is_changed = isinstance(self._table, CorrectedTable) and self._recipe != self._table.recipe
         if self._table and (self._is_reviewed or is_changed or not all(self._answers.values())):
             recipe = self._recipe
-            if recipe.fields and (self._file.mapping or recipe.has_corrections or self._recipes.find(recipe.fields)):
+            is_needed = self._file.mapping or recipe.has_corrections or recipe.header_height > 1
+            if recipe.fields and (is_needed or self._recipes.find(recipe.fields)):
                 fields = {column: recipe.fields.get(column, "") for column in self._table.columns}
                 save_recipe(self._data_dir.columns, msgspec.structs.replace(recipe, fields=fields))
             answers = [*(key for key in self._answers if not key.startswith(self._header_id)), self.layout_id]

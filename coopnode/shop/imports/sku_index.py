@@ -12,6 +12,9 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Collection
 from itertools import count
+from zlib import crc32
+
+from coopnode.common.text import slugify
 
 MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
@@ -110,3 +113,18 @@ class CompactIndex:
         elif self.add(name, number) is not None:
             hashes, numbers = self._shards[(digest := hash(name)) % _SHARD_COUNT]
             numbers[bisect_left(hashes, digest)] = number
+
+
+class DerivedSkus:
+    """Derives SKUs from the names in one file, and keeps names apart that differ only in signs: "S24" and "S24+"."""
+
+    def __init__(self) -> None:
+        self._spellings = CompactIndex()
+
+    def derive(self, *parts: str) -> str:
+        """Return the plain slug for the first spelling, as earlier imports did, and add a checksum for any other."""
+        slug = slugify(*parts)
+        checksum = crc32("".join(parts).casefold().replace(" ", "").encode(errors="replace"))
+        if not slug or self._spellings.add(slug, checksum) in (None, checksum):
+            return slug
+        return slugify(slug, f"{checksum:08x}")

@@ -10,10 +10,10 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice, takewhile
+from itertools import islice, takewhile, zip_longest
 from pathlib import Path
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
@@ -27,7 +27,7 @@ MAX_HEADER_ROW = 30
 """How far to search for the header. A shop name, date or address may precede it."""
 _SAMPLE_ROWS = 200
 _MAX_FOOTER_ROW = 300
-_AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
+AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
 HeaderPredicate = Callable[[frozenset[str]], bool]
 """Returns whether a set of column names is a recognized header."""
 
@@ -67,6 +67,8 @@ class TableHeader(Struct, frozen=True):
     columns: tuple[str, ...]
     min_cells: int | None = None
     """How many cells a row needs, if it may omit the last columns."""
+    height: int = 1
+    """How many rows it takes, of which `row` is the last."""
 
 
 @dataclass(frozen=True)
@@ -108,7 +110,7 @@ class TableSource(ABC):
     def report_surroundings(self, context: ReadContext) -> None:
         """Report what the file has besides the table."""
         for row in self.iter_raw_rows():
-            if isinstance(row, BadRow) or row.number >= self.header_row:
+            if isinstance(row, BadRow) or row.number > self.header_row - self.parsed_header.height:
                 break
             context.report_note(cell for cell in row.cells if not cell.casefold().startswith("sep="))
 
@@ -194,6 +196,23 @@ class TableSource(ABC):
             "The saved corrections need '{part}', which this file lacks. Upload it on the import page.", part=name[:60]
         )
 
+    def get_delimiter(self) -> str:
+        """Return what separates the cells, or "" if this is no text file."""
+        return ""
+
+    def select_delimiter(self, delimiter: str) -> TableSource:
+        """Return a text file's table with its lines split at another character."""
+        return self
+
+    @property
+    def has_code_page(self) -> bool:
+        """Whether this is a text file that is not Unicode."""
+        return False
+
+    def select_code_page(self, code_page: str) -> TableSource:
+        """Return the table in another code page. The header stays as detected, because recipes are found by it."""
+        return self
+
     def select_header(self, number: int) -> TableSource:
         """Return the table whose header is the row with this number. If there is no such row, it has no header."""
         rows = list(islice(self.iter_sheet_rows(), _SAMPLE_ROWS))
@@ -213,7 +232,8 @@ class TableSource(ABC):
             # In a row that is longer than the header's, a delimiter was not quoted.
             width = max((_measure_width(cells) for cells in rows if len(cells) <= len(rows[0])), default=0)
         if added := tuple(f"#{index + 1}" for index in range(len(self.columns), width)):
-            return self.replace_header(TableHeader(self.header_row, self.header + added, self.columns + added))
+            header = structs.replace(self.parsed_header, names=self.header + added, columns=self.columns + added)
+            return self.replace_header(header)
         return self
 
     def replace_header(self, header: TableHeader) -> TableSource:
@@ -236,7 +256,7 @@ def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPr
         return None
     widest = max(_count_non_empty(cells) for _, cells in non_empty_rows)
     wide = [row for row in non_empty_rows if 2 * _count_non_empty(row[1]) > widest]
-    worded = list(takewhile(lambda row: not any(map(_AMOUNT.fullmatch, row[1])), wide))
+    worded = list(takewhile(lambda row: not any(map(AMOUNT.fullmatch, row[1])), wide))
     candidates = worded if 0 < len(worded) < len(wide) else wide[:1]
     return build_header(*max(candidates, key=lambda row: _count_non_empty(row[1])))
 
@@ -253,6 +273,16 @@ def build_header(number: int, cells: list[str]) -> TableHeader:
             name += f" #{position}"
         names[name.casefold()] = name
     return TableHeader(number, tuple(names.values()), tuple(names))
+
+
+def join_headers(upper: RawRow, lower: RawRow) -> TableHeader:
+    """Return two rows as one header. An upper heading spans the lower ones up to the next, as a merged cell does."""
+    names = []
+    group = ""
+    for above, below in zip_longest(map(str.strip, upper.cells), map(str.strip, lower.cells), fillvalue=""):
+        group = (above or group) if below else ""
+        names.append(" ".join(dict.fromkeys((above or group, below))))
+    return structs.replace(build_header(lower.number, names), height=2)
 
 
 def _measure_width(cells: list[str]) -> int:

@@ -7,6 +7,7 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory
 from coopnode.modules.bank.csv_grid import StatementTarget
 from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
+from coopnode.modules.bank.reader import read_statements
 from coopnode.shop.imports.grid.recipes import RecipeBook
 from tests.support.grids import GridSession
 
@@ -30,3 +31,14 @@ def test_balance_checks_the_choices_and_they_are_reused(tmp_path: Path) -> None:
     statement = read_csv(text, CsvLayout(currency="EUR", recipes=RecipeBook.load(data_dir.columns, target.name)))
     assert [entry.amount_minor for entry in statement.entries] == [1_250, -700]
     assert target.read(grid.draft) == [statement]
+
+
+def test_code_page_is_chosen_once(tmp_path: Path) -> None:
+    data = "Date;Name;Amount;Tytuł\n14.01.2027;Michał;-12,50;\n".encode("cp1250")
+    data_dir = DataDirectory(tmp_path)
+    target = StatementTarget(data_dir.columns, "EUR", "Europe/Berlin")
+    view = GridSession(data_dir, target, data).correct({"setting-code_page": "cp1250"})
+    assert view.header[-1] == "Tytuł"
+    target.remember(view.table.recipe)
+    layout = CsvLayout(currency="EUR", recipes=RecipeBook.load(data_dir.columns, target.name))
+    assert read_statements(data, layout)[0].entries[0].name == "Michał"

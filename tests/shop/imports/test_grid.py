@@ -149,3 +149,45 @@ def test_skipped_heading_hides_no_product_of_the_table_beside_it(tmp_path: Path)
 def test_fraction_is_no_price_per_unit(tmp_path: Path) -> None:
     view = upload(tmp_path, b"Name,Price\nResistor,1/4 W\nTea,3/100 g\n").correct({})
     assert [group.example.number for group in view.groups] == [2]
+
+
+@pytest.mark.parametrize(
+    ("text", "forms", "prices"),
+    [
+        (
+            "Name,Price,Note,,Name,Note,Price,Name,Price\nTea,2,,,Jam,7,x3,Oil,9\n",
+            [{"second_table": "4"}, {"step": "edit", "rows": "10000002", "column": "1", "text": "3"}],
+            {"Tea": 200, "Jam": 300, "Oil": 900},
+        ),
+        (
+            "Name,Hot,,Iced\n,Small,Large,Small\nTea,2,3,N/A\nMate,-,4,5\n",
+            [{"header_row": "1+2"}, {"column-1": "matrix"}],
+            {"Tea - Hot Small": 200, "Tea - Hot Large": 300, "Mate - Hot Large": 400, "Mate - Iced Small": 500},
+        ),
+        ("Name,Tin 50 g,Bag 50 g\nTea,3,2\n", [], {"Tea - Tin 50 g": 300, "Tea - Bag 50 g": 200}),
+        (
+            "Name, kind, size;Price\nTea, green, big;2\n",
+            [{"delimiter": "semicolon"}, {"column-0": "title"}],
+            {"Tea, green, big": 200},
+        ),
+        ("Name,Price\nCase 24,2\nCase 24+,3\n", [], {"Case 24": 200, "Case 24+": 300}),
+    ],
+)
+def test_shape_is_chosen_once(
+    net: InMemoryCoop, text: str, forms: list[dict[str, str]], prices: dict[str, int]
+) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    grid = upload(data_dir.path, text.encode())
+    for form in forms:
+        grid.correct(form)
+    offers = list_offers(grid.correct({}))
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    assert shop.import_text(text).is_imported
+    assert {item["title"]: item["price_minor"] for item in shop.get_listings().values()} == prices
+    assert list_offers(upload(data_dir.path, text.encode()).correct({})) == offers
+
+
+def test_refused_cell_of_a_matrix_is_marked(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Name,50 g,90 g\nTea,2,3\nMate,4,5 or 6\n").correct({})
+    assert [group.faulty_cell for group in view.groups] == ["5 or 6"]

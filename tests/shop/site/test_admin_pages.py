@@ -272,7 +272,7 @@ def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.
 
 async def test_import_reports_results(node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
     headers = {"Cookie": member.cookie, "Origin": node.url}
-    rows = b"sku,title,price\n" + b"".join(b"n%d,Nail %d,0.10\n" % (index, index) for index in range(20_000))
+    rows = b"sku,title,price\n" + b"".join(b"n%d,Nail %d,0.10 EUR\n" % (index, index) for index in range(20_000))
     assert len(rows) > 400_000  # exceeds the normal form size limit
     bad = rows + b"x,,1\n"
 
@@ -350,8 +350,10 @@ async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode,
     async def get_price() -> Any:
         return (await node.perform(rpc(ListInventory)))["listings"][0]["price"]["minor"]
 
-    assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40,\n")).text
-    question = await upload(b"sku,title,price\nA,Oats,240\n")
+    assert "EUR (assumed)" in (await upload(b"sku,title,price\nA,Oats,2.40\n")).text
+    assert (await node.perform(rpc(ListInventory)))["total"] == 0
+    assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40 EUR,\n")).text
+    question = await upload(b"sku,title,price\nA,Oats,240 EUR\n")
     assert "A (from 2.40 EUR to 240.00 EUR)" in parse_page(question).text
     name = re.findall(r'name="file" value="([^"]+)"', question.text)[0]
     await member.post_form("/admin/stock/import/continue", file=name, confirmed="other questions")

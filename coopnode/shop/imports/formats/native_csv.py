@@ -8,18 +8,17 @@ stock levels, described by the first row.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import replace
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.text import slugify
 from coopnode.shop.imports.column_names import describe_price_column
 from coopnode.shop.imports.models import ImportedListing, ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.product_rows import RowRules
 from coopnode.shop.imports.sizes import parse_size
-from coopnode.shop.imports.sku_index import CompactIndex
+from coopnode.shop.imports.sku_index import CompactIndex, DerivedSkus
 from coopnode.shop.imports.table_formats import FieldTable, PreparedRow, TableFormat
 from coopnode.shop.imports.table_sources import UNREAD, TableRow, TableSource, UnknownColumnsError
 
@@ -224,7 +223,8 @@ def read_mapped(table: TableSource, mapping: Mapping[str, str], context: ReadCon
             raise UnknownColumnsError("The price columns differ in currency or tax basis. Choose one of them.")
         first = next(iter(variants.values()))
         named.names["price"] = first.replace(find_variant_name(first), "", first != find_variant_name(first))
-        rows = (variant for row in rows for variant in _split_variants(row, variants, context))
+        matrix = _PriceMatrix(variants, context)
+        rows = (variant for row in rows for variant in matrix.split(row))
     return _read_fields(named, rows)
 
 
@@ -242,23 +242,43 @@ def _skip_repeats(rows: Iterable[PreparedRow]) -> Iterator[PreparedRow]:
             yield row
 
 
-def _split_variants(row: PreparedRow, columns: Mapping[str, str], context: ReadContext) -> Iterator[PreparedRow]:
-    """Yield a row for each variant that has a price."""
-    if not isinstance(row, TableRow) or not (
-        priced := [field for field in columns if row.get(field).strip("-") not in ("", columns[field])]
-    ):
-        yield row
-        return
-    if row.cells.pop("quantity", ""):
-        context.report_doubt("shared", Message("Variants cannot share one stock level, so it is not imported."))
-    parent = row.get("sku") or slugify(row.get("title"), row.get("variant_name"))
-    for field in priced:
-        name = find_variant_name(columns[field])
-        cells = row.cells | {"price": row.get(field), "sku": slugify(parent, name), "variant_of": parent, "gtin": ""}
-        cells["variant_name"] = ", ".join(filter(None, (row.get("variant_name"), name)))
-        with suppress(ParseError):
-            cells |= {"unit": name, "pack": ""} if "pack_milli" in parse_size(name, context) else {}
-        yield replace(row, cells=cells)
+class _PriceMatrix:
+    """Price columns that each stand for a variant. `columns` maps their fields to their headings."""
+
+    def __init__(self, columns: Mapping[str, str], context: ReadContext) -> None:
+        self._columns = columns
+        self._context = context
+        self._skus = DerivedSkus()
+        self._name_counts = Counter(map(find_variant_name, columns.values()))
+
+    def split(self, row: PreparedRow) -> Iterator[PreparedRow]:
+        """Yield a row for each variant that has a price."""
+        if not isinstance(row, TableRow) or not (
+            priced := [name for name in self._columns if self._is_sold(row, name)]
+        ):
+            yield row
+            return
+        if row.cells.pop("quantity", ""):
+            self._context.report_doubt(
+                "shared", Message("Variants cannot share one stock level, so it is not imported.")
+            )
+        parent = row.get("sku") or self._skus.derive(row.get("title"), row.get("variant_name"))
+        for field in priced:
+            heading = self._columns[field]
+            size = find_variant_name(heading)
+            name = size if self._name_counts[size] == 1 else heading
+            cells = row.cells | {"price": row.get(field), "price_column": heading.casefold(), "gtin": ""}
+            cells |= {"sku": self._skus.derive(parent, name), "variant_of": parent}
+            try:
+                cells |= {"unit": size, "pack": ""} if "pack_milli" in parse_size(size, self._context) else {}
+            except ParseError:
+                name = heading  # The number in "Oil 5W30" is no size.
+            cells["variant_name"] = ", ".join(filter(None, (row.get("variant_name"), name)))
+            yield replace(row, cells=cells)
+
+    def _is_sold(self, row: TableRow, field: str) -> bool:
+        cell = " ".join(row.get(field).strip("-\u2013\u2014").split())
+        return cell not in ("", self._columns[field]) and not re.fullmatch(NO_VALUE, cell)
 
 
 def _read_fields(table: FieldTable, rows: Iterable[PreparedRow]) -> Iterator[RowResult]:

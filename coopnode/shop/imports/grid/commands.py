@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import islice
 
 from msgspec.structs import replace
 
@@ -11,12 +12,43 @@ from coopnode.common.i18n import is_current_currency
 from coopnode.shop.imports.grid import recipes
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import Recipe, Step
+from coopnode.shop.imports.grid.shapes import stack_tables
 from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, GridTarget
+from coopnode.shop.imports.table_sources import AMOUNT
 
 MAX_STEPS = 1_000
 MAX_SKIPPED_ROWS = 1_000
 """In one step."""
+DELIMITERS = {"comma": ",", "semicolon": ";", "tab": "\t", "bar": "|"}
+"""By their names in the form."""
 _MAX_TEXT_CHARS = 200
+_SAMPLE_ROWS = 1_000
+
+
+def change_shape(table: CorrectedTable, form: Mapping[str, str]) -> Recipe | None:
+    """Return a recipe without fields and steps if the form changes the columns. Raises InvalidInputError."""
+    recipe = table.recipe
+    if form.get("sheet", recipe.sheet) != recipe.sheet:
+        return Recipe(settings=recipe.settings, sheet=form["sheet"])
+    blank = replace(recipe, fields={}, steps=(), second_table=0, header_row=get_header_choice(table))
+    delimiter = DELIMITERS.get(form.get("delimiter", ""))
+    if delimiter and delimiter != table.source.get_delimiter():
+        return replace(blank, delimiter=delimiter)
+    if "header_row" in form:
+        above, _, row = form["header_row"].rpartition("+")
+        chosen = replace(blank, header_row=parse_index(row), header_height=2 if above else 1)
+        if chosen != blank:
+            return chosen
+    if (second_table := parse_index(form.get("second_table", str(recipe.second_table)))) != recipe.second_table:
+        if second_table:
+            stack_tables(table.source, second_table)  # Refuse it before it is saved.
+        return replace(blank, second_table=second_table)
+    return None
+
+
+def get_header_choice(table: CorrectedTable) -> int:
+    """Return the number of the header's last row, or 0 if the table has no headings."""
+    return table.header_row if any(map(recipes.has_heading, table.columns)) else 0
 
 
 def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Recipe:
@@ -24,7 +56,9 @@ def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, 
     recipe = table.recipe
     for index, column in enumerate(table.columns):
         field = form.get(f"column-{index}")
-        if field is not None and field != table.recipe.fields.get(column, ""):
+        if field == "matrix" and target.matrix_fields:
+            recipe = _assign_matrix(table, recipe, index, *target.matrix_fields)
+        elif field is not None and field != table.recipe.fields.get(column, ""):
             _require(not field or field in target.fields)
             recipe = recipe.assign(column, field, target.repeatable_fields)
     steps = list(recipe.steps)
@@ -48,6 +82,17 @@ def parse_index(text: str) -> int:
     """Parse the number of a row, column or step. Raises InvalidInputError."""
     _require(text.isdecimal() and len(text) < 15)
     return int(text)
+
+
+def _assign_matrix(table: CorrectedTable, recipe: Recipe, start: int, single: str, repeated: str) -> Recipe:
+    """Give the field `repeated` to a column, and to those after it that have numbers and no other field."""
+    fields = {column: "" if field == single else field for column, field in recipe.fields.items()}
+    rows = [row.cells for row in islice(table.iter_body(), _SAMPLE_ROWS)]
+    for index, column in enumerate(table.columns[start:], start):
+        cells = (cells[index] for cells in rows if index < len(cells))
+        if index == start or (not fields.get(column) and any(map(AMOUNT.fullmatch, cells))):
+            fields[column] = repeated
+    return replace(recipe, fields=fields, uses_format=False)
 
 
 def _parse_settings(recipe: Recipe, form: Mapping[str, str]) -> dict[str, str]:

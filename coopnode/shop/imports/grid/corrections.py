@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import islice
 
-from coopnode.shop.imports.csv_reader import CsvTable
 from coopnode.shop.imports.encodings import CODE_PAGES
 from coopnode.shop.imports.grid.recipes import (
     ColumnStep,
@@ -20,6 +19,7 @@ from coopnode.shop.imports.grid.recipes import (
     SkipRows,
     Step,
 )
+from coopnode.shop.imports.grid.shapes import select_table, stack_tables
 from coopnode.shop.imports.models import BadRow, ReadContext
 from coopnode.shop.imports.table_sources import RawRow, TableSource, UnreadableFileError
 
@@ -39,6 +39,11 @@ class CorrectedTable(TableSource):
     """Ends the table early, for a quick preview."""
 
     @property
+    def stacked(self) -> TableSource:
+        """The `source` with any tables beside the first moved below it. The steps apply to these rows."""
+        return stack_tables(self.source, self.recipe.second_table) if self.recipe.second_table else self.source
+
+    @property
     def decimal_separator(self) -> str | None:
         """The chosen decimal separator, or else the file type's."""
         return self.recipe.settings.get("decimal") or self.source.decimal_separator
@@ -50,7 +55,7 @@ class CorrectedTable(TableSource):
         return self.source.find_outer_notes()
 
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
-        rows = islice(self.source.iter_raw_rows(), self.max_rows)
+        rows = islice(self.stacked.iter_raw_rows(), self.max_rows)
         return self._correct(rows) if self.recipe.steps else rows
 
     def identify_rows(self, numbers: Collection[int], name_columns: Sequence[str]) -> tuple[RowKey, ...]:
@@ -91,7 +96,7 @@ class CorrectedTable(TableSource):
 
     def _iter_source_rows(self) -> Iterator[RawRow]:
         header_row = self.header_row
-        return (row for row in self.source.iter_raw_rows() if isinstance(row, RawRow) and row.number > header_row)
+        return (row for row in self.stacked.iter_raw_rows() if isinstance(row, RawRow) and row.number > header_row)
 
     def _correct(self, rows: Iterable[RawRow | BadRow]) -> Iterator[RawRow | BadRow]:
         steps = self.recipe.steps
@@ -111,18 +116,15 @@ class CorrectedTable(TableSource):
 
 def apply_recipe(source: TableSource, recipe: Recipe) -> CorrectedTable:
     """Return the corrected table. Raises UnreadableFileError if the recipe's sheet or columns are missing."""
-    table = source.select_sheet(recipe.sheet) if recipe.sheet else source
-    if recipe.header_row is not None:
-        table = table.select_header(recipe.header_row)
-    table = table.widen(len(recipe.fields) or None)
+    table = select_table(source, recipe).widen(len(recipe.fields) or None)
     if missing := recipe.fields.keys() - table.names:
         raise UnreadableFileError(
             "The saved corrections need '{part}', which this file lacks. Upload it on the import page.",
             part=min(missing),
         )
     code_page = recipe.settings.get("code_page", "")
-    if isinstance(table, CsvTable) and {table.encoding, code_page} <= CODE_PAGES.keys():
-        table = replace(table, encoding=code_page)  # The header stays as detected, because recipes are found by it.
+    if table.has_code_page and code_page in CODE_PAGES:
+        table = table.select_code_page(code_page)
     return CorrectedTable(table.path, table.parsed_header, table, recipe)
 
 

@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError, TranslatableError
 from coopnode.shop.imports.grid import commands
 from coopnode.shop.imports.grid.corrections import CorrectedTable, apply_recipe
 from coopnode.shop.imports.grid.recipes import Recipe, RecipeBook, has_heading
-from coopnode.shop.imports.grid.targets import GridTarget
+from coopnode.shop.imports.grid.targets import GridTarget, Proposal
 from coopnode.shop.imports.table_sources import TableSource
 
 
@@ -72,9 +72,15 @@ class GridEditor:
             self._source = target.open(file, recipes)
             if self._source is None:
                 return self._save(target, Recipe())
-            saved = recipes.find(self._source.columns)
-            sheet = saved.sheet if saved and saved.sheet in self._source.list_sheets() else ""
-            return self._save(target, self._find_recipe(target, Recipe(sheet=sheet)))
+            saved = recipes.find(self._source.columns) or Recipe()
+            shape = Recipe(
+                sheet=saved.sheet if saved.sheet in self._source.list_sheets() else "",
+                delimiter=saved.delimiter if saved.delimiter == self._source.get_delimiter() else "",
+                second_table=saved.second_table,
+            )
+            if self._source.parsed_header.height == 2:
+                shape = replace(shape, header_row=self._source.header_row, header_height=2)
+            return self._save(target, self._find_recipe(target, shape))
         except TranslatableError:
             self.discard()
             raise
@@ -104,24 +110,25 @@ class GridEditor:
             raise InvalidInputError("The file or its corrections have changed. Check them and try again.")
         if (table := draft.table) is None:
             return draft
-        recipe = table.recipe
-        header_row = get_header_choice(table)
-        if form.get("sheet", recipe.sheet) != recipe.sheet:
-            recipe = self._find_recipe(target, Recipe(settings=recipe.settings, sheet=form["sheet"]))
-        elif (chosen := commands.parse_index(form.get("header_row", str(header_row)))) != header_row:
-            recipe = self._find_recipe(target, Recipe(settings=recipe.settings, sheet=recipe.sheet, header_row=chosen))
-        else:
-            recipe = commands.change_recipe(table, target, form)
+        shape = commands.change_shape(table, form)
+        recipe = self._find_recipe(target, shape) if shape else commands.change_recipe(table, target, form)
         return self._save(target, recipe)
 
     def _find_recipe(self, target: GridTarget, choices: Recipe) -> Recipe:
-        """Complete a choice of sheet, header row and settings with fields and steps."""
+        """Complete a choice of shape and settings with fields and steps."""
         assert self._source is not None
-        table = apply_recipe(self._source, choices).source
-        recipe = self._load_recipes(target).find(table.columns) or target.propose(table).recipe
-        fields = {**dict.fromkeys(table.columns, ""), **recipe.fields}
-        settings = {**recipe.settings, **choices.settings}
-        return replace(recipe, fields=fields, settings=settings, sheet=choices.sheet, header_row=choices.header_row)
+        table = apply_recipe(self._source, choices)
+        recipe = self._load_recipes(target).find(table.columns)
+        if recipe is None or recipe.second_table != choices.second_table:
+            recipe = propose_fields(target, table).recipe
+        return replace(
+            choices,
+            fields={**dict.fromkeys(table.columns, ""), **recipe.fields},
+            settings={**recipe.settings, **choices.settings},
+            steps=recipe.steps,
+            uses_format=recipe.uses_format and not choices.second_table,
+            target=recipe.target,
+        )
 
     def _load_recipes(self, target: GridTarget) -> RecipeBook:
         return RecipeBook.load(self._saved_recipes, target.name)
@@ -136,6 +143,9 @@ class GridEditor:
         return draft
 
 
-def get_header_choice(table: TableSource) -> int:
-    """Return the number of the header row, or 0 if the table has no headings."""
-    return table.header_row if any(map(has_heading, table.columns)) else 0
+def propose_fields(target: GridTarget, table: CorrectedTable) -> Proposal:
+    """Return the target's proposal for the uncorrected table, or for the first of several side by side."""
+    if width := table.recipe.second_table:
+        header = replace(table.parsed_header, names=table.header[:width], columns=table.columns[:width])
+        return target.propose(table.source.replace_header(header))
+    return target.propose(table.source)

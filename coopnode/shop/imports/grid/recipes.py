@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 import msgspec
@@ -92,11 +92,16 @@ class Recipe(Struct, frozen=True, omit_defaults=True):
     uses_format: bool = False
     """The table is in a known format, whose reader takes the place of `fields`."""
     target: str = PRODUCTS
+    header_height: int = 1
+    """2 if the row above `header_row` belongs to the header."""
+    delimiter: str = ""
+    second_table: int = 0
+    """The index of the column where another table begins beside the first, or 0."""
 
     @property
     def has_corrections(self) -> bool:
         """Whether it does more than name the columns."""
-        return bool(self.settings or self.steps or self.sheet)
+        return bool(self.settings or self.steps or self.sheet or self.second_table)
 
     def find_columns(self, *fields: str) -> list[str]:
         """Return the columns that hold these fields, in the order of the fields."""
@@ -120,6 +125,9 @@ class RecipeBook:
     def load(cls, path: Path, target: str, override: Recipe | None = None) -> RecipeBook:
         """Read what `save_recipe` has written."""
         return cls((recipe for recipe in _read_recipes(path) if recipe.target == target), override)
+
+    def __iter__(self) -> Iterator[Recipe]:
+        return iter(self._recipes.values())
 
     def find(self, columns: Collection[str]) -> Recipe | None:
         """Return the recipe for a table with these columns."""

@@ -9,6 +9,7 @@ from typing import Literal, Protocol
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
+from coopnode.shop.imports.encodings import CODE_PAGES
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import Recipe, RecipeBook
 from coopnode.shop.imports.table_sources import TableSource
@@ -46,6 +47,7 @@ class Setting(Struct, frozen=True):
 
 CURRENCY = Setting("currency", Message("Currency"), {})
 DECIMAL = Setting("decimal", Message("Decimal separator"), {",": "1.234,56", ".": "1,234.56"})
+CODE_PAGE = Setting("code_page", Message("Character set"), CODE_PAGES)
 
 
 class Proposal(Struct, frozen=True):
@@ -74,6 +76,8 @@ class GridTarget(Protocol):
     fields: Mapping[str, Message]
     """With their labels, the most common first."""
     repeatable_fields: Collection[str]
+    matrix_fields: Sequence[str]
+    """The field for a single value, and the one that replaces it in each column of a matrix. Empty if there is none."""
     name_fields: Sequence[str]
     """The fields that identify a row in the next file, best first."""
     result_label: Message

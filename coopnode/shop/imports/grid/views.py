@@ -11,12 +11,13 @@ from itertools import islice
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
-from coopnode.shop.imports.grid.commands import MAX_SKIPPED_ROWS
+from coopnode.shop.imports.grid.commands import DELIMITERS, MAX_SKIPPED_ROWS, get_header_choice
 from coopnode.shop.imports.grid.corrections import CorrectedTable
-from coopnode.shop.imports.grid.editor import Draft, GridEditor, get_header_choice
+from coopnode.shop.imports.grid.editor import Draft, GridEditor, propose_fields
 from coopnode.shop.imports.grid.recipes import describe_step
-from coopnode.shop.imports.grid.targets import Findings, GridTarget, RowOutcome, RowStatus
-from coopnode.shop.imports.models import SHEET_ROWS
+from coopnode.shop.imports.grid.shapes import HEADER_CHOICES, StackedTable
+from coopnode.shop.imports.grid.targets import CODE_PAGE, Findings, GridTarget, RowOutcome, RowStatus
+from coopnode.shop.imports.models import TABLE_ROWS
 from coopnode.shop.imports.table_sources import RawRow
 
 QUICK_ROWS = 1_000
@@ -25,7 +26,6 @@ PAGE_ROWS = 40
 MAX_COLUMNS = 150
 _MAX_CAUSES = 12
 _ROWS_PER_CAUSE = 5
-_HEADER_CHOICES = 60
 _WORDED_NUMBER = re.compile(r"(?P<before>\D*?)[€$£]?\d(?:[\d.,' ]*\d)?(?: ?[€$£])?(?P<after>.*)")
 
 
@@ -40,7 +40,7 @@ class GridRow:
     @property
     def label(self) -> int:
         """The row's number in its sheet."""
-        return self.number % SHEET_ROWS
+        return self.number % TABLE_ROWS
 
 
 @dataclass
@@ -84,11 +84,9 @@ class GridView:
     """Those of the proposal that no choice has settled."""
     first_rows: dict[int, str] = field(default_factory=dict)
     """The text of the rows that can be the header, by number."""
-
-    @property
-    def header(self) -> tuple[str, ...]:
-        """The headings of the columns that are shown."""
-        return self.table.header[:MAX_COLUMNS]
+    header: tuple[str, ...] = ()
+    """The headings of the columns that are shown."""
+    delimiters = DELIMITERS
 
     @property
     def header_row(self) -> int:
@@ -98,8 +96,8 @@ class GridView:
     @property
     def preamble(self) -> list[str]:
         """The text of the rows above the table."""
-        last = self.table.header_row
-        return [text for number, text in self.first_rows.items() if number <= last and number != self.header_row]
+        last = self.table.header_row - self.table.parsed_header.height if self.header_row else self.table.header_row
+        return [text for number, text in self.first_rows.items() if number <= last]
 
     @property
     def steps(self) -> list[Message]:
@@ -123,12 +121,13 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     if (table := draft.table) is None:
         return None
     view = GridView(target, table, int(page) if re.fullmatch("[1-9][0-9]{0,5}", page) else 1)
+    view.header = _list_headings(table)[:MAX_COLUMNS]
     end = view.page * PAGE_ROWS
     outcomes: dict[int, list[RowOutcome]] = defaultdict(list)
     groups: dict[object, CauseGroup] = {}
     on_page: list[int] = []
     try:
-        if is_quick and any(islice(table.source.iter_raw_rows(), end + QUICK_ROWS, None)):
+        if is_quick and any(islice(table.stacked.iter_raw_rows(), end + QUICK_ROWS, None)):
             view.table = replace(table, max_rows=end + QUICK_ROWS)
         on_page = [row.number for row in islice(table.iter_body(), end - PAGE_ROWS, end + 1)]
         view.has_next_page = len(on_page) > PAGE_ROWS
@@ -141,6 +140,8 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
                 return None
     except TranslatableError as error:
         view.problem = error.message
+    if table.source.has_code_page:
+        view.findings.settings.append(CODE_PAGE)
     view.groups = sorted(groups.values(), key=lambda group: (group.example.status != "refused", -group.count))
     rows = _load_rows(view, {*outcomes, *on_page}, outcomes)
     for group in view.groups:
@@ -150,13 +151,27 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     return view
 
 
+def _list_headings(table: CorrectedTable) -> tuple[str, ...]:
+    """Return the headings in the chosen code page. A column of stacked tables shows the heading of each."""
+    header = table.header
+    if CODE_PAGE.name in table.recipe.settings and table.parsed_header.height == 1 and get_header_choice(table):
+        header = table.source.select_header(table.header_row).widen(len(header)).header[: len(header)]
+    if not isinstance(stacked := table.stacked, StackedTable):
+        return header
+    names = [re.sub(r" #\d+$", "", name) for name in header]
+    return tuple(
+        " / ".join(dict.fromkeys(names[index] for index in indexes if index is not None))
+        for indexes in zip(*stacked.tables, strict=True)
+    )
+
+
 def _describe_header(view: GridView, draft: Draft) -> None:
     table = view.table
-    for row in islice(table.source.iter_sheet_rows(), _HEADER_CHOICES):
+    for row in islice(table.source.iter_sheet_rows(), HEADER_CHOICES):
         if text := " · ".join(filter(str.strip, row.cells[:MAX_COLUMNS])):
             view.first_rows[row.number] = text[:300]
     if not draft.is_familiar:
-        proposal = view.target.propose(table.source)
+        proposal = propose_fields(view.target, table)
         for column, name in proposal.doubts.items():
             is_unchanged = table.recipe.fields.get(column) == proposal.recipe.fields[column]
             if is_unchanged and table.recipe.find_columns(name) == proposal.recipe.find_columns(name):
@@ -172,7 +187,7 @@ def _add_to_group(groups: dict[object, CauseGroup], outcome: RowOutcome, table: 
     if key not in groups:
         if len(groups) == _MAX_CAUSES:
             return False
-        columns = table.columns[:MAX_COLUMNS]
+        columns = table.columns[: table.recipe.second_table or None][:MAX_COLUMNS]
         groups[key] = CauseGroup(outcome, columns.index(outcome.column) if outcome.column in columns else None)
     group = groups[key]
     group.count += 1
@@ -184,7 +199,7 @@ def _add_to_group(groups: dict[object, CauseGroup], outcome: RowOutcome, table: 
 def _load_rows(view: GridView, numbers: Iterable[int], outcomes: dict[int, list[RowOutcome]]) -> dict[int, GridRow]:
     rows = {number: GridRow(number, [""] * len(view.header), outcomes[number]) for number in numbers}
     for row in islice((row for row in view.table.iter_body() if row.number in rows), len(rows)):
-        rows[row.number].cells = _fit_cells(row, len(view.table.columns))[:MAX_COLUMNS]
+        rows[row.number].cells = _fit_cells(row, len(view.table.columns))[: len(view.header)]
     return rows
 
 
