@@ -42,7 +42,7 @@ from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed")
 
-GOODS = ({"Sieve": 1_190}, {"Whisk": 2_380, "Ladle": 1_190}, {"Apron": 3_570})
+GOODS = ({"Bowl": 1_190}, {"Whisk": 2_380, "Ladle": 1_190}, {"Apron": 3_570})
 """Of each shop, with 19 % tax. Less 10 %, they cost 10.71, 21.42 + 10.71 and 32.13: 74.97 in all."""
 
 
