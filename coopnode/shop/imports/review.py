@@ -24,6 +24,7 @@ from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message, join_messages
 from coopnode.common.unit_names import get_unit_name
+from coopnode.common.units import UNIT_CODES
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
@@ -140,6 +141,7 @@ class FileReading:
             if isinstance(row, models.ImportedListing):
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
+                self._check_unit(row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
                     for name in PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]
@@ -172,6 +174,17 @@ class FileReading:
                         )
                         self._context.report_doubt("expired", doubt)
             yield row
+
+    def _check_unit(self, row: models.ImportedListing) -> None:
+        """Ask about a unit that has the form of a code, but may be a typing error."""
+        unit = row.listing.get("unit")
+        if isinstance(unit, str) and unit and unit not in UNIT_CODES:
+            doubt = Message(
+                "The unit '{unit}' of '{sku}' is unknown, and would be invoiced as pieces.",
+                unit=unit[:40],
+                sku=row.sku[:64],
+            )
+            self._context.report_doubt("unknown_unit", doubt)
 
     def ask(self) -> list[Message]:
         """Complete the report, and return what the seller must confirm about the file."""

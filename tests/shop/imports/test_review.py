@@ -293,6 +293,11 @@ def test_malformed_tiers_are_an_invalid_row(shop: ImportingShop) -> None:
     assert "price_tiers" in str(shop.import_text(text, format_name="ndjson").report.bad_rows[0])
 
 
+def test_unknown_unit_code_is_asked_about(shop: ImportingShop) -> None:
+    text = '{"sku": "A", "listing": {"title": "Tea", "unit": "QQQ"}}\n'
+    assert "unit 'QQQ' of 'A' is unknown" in ask(shop, text, format_name="ndjson")
+
+
 def test_older_export_of_a_us_shop_keeps_its_gross_prices(shop: ImportingShop) -> None:
     shop.context.config = dataclasses.replace(shop.context.config, country="US")
     text = "sku,title,price,currency,tax_included,image_hashes\nA,Saw,10.00,EUR,,\nB,Axe,10.00,EUR,no,\n"
