@@ -111,6 +111,15 @@ async def test_shop_page_counts_variants_as_its_results_do(page: Page, site: str
     await expect(page.locator("h1")).to_have_text(f"{count} results")
 
 
+async def test_helmet_is_found_in_french_and_keeps_its_quantity_in_another_color(page: Page, site: str) -> None:
+    await page.goto(f"{site}/search?q=casque")
+    await page.get_by_role("link", name="Helmet Rondo").first.click()
+    await page.fill("#quantity", "2")
+    async with page.expect_navigation():
+        await page.locator(".variant-option a:not([aria-current])").first.click()
+    await expect(page.locator("#quantity")).to_have_value("2")
+
+
 async def test_shopping_list_finds_the_lock(page: Page, site: str) -> None:
     await page.goto(f"{site}/list")
     await page.fill("textarea", "bike lock")

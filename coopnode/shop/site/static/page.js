@@ -143,6 +143,17 @@ function enableSuggestions(input) {
 }
 document.querySelectorAll("input[data-suggest]").forEach(enableSuggestions);
 
+// Each variant has its own page, so take the quantity that was typed along.
+const quantityInput = document.querySelector("form.add #quantity");
+const typedQuantity = new URLSearchParams(location.hash.slice(1)).get("quantity");
+if (quantityInput && typedQuantity) quantityInput.value = typedQuantity;
+for (const link of document.querySelectorAll(".variant-option a")) {
+  link.addEventListener("click", () => {
+    const quantity = quantityInput?.value ?? typedQuantity;
+    if (quantity && quantity !== quantityInput?.defaultValue) link.hash = new URLSearchParams({ quantity });
+  });
+}
+
 // Remove an image that fails to load, which uncovers the placeholder behind it.
 for (const image of document.querySelectorAll(".media img, .avatar img")) {
   if (image.complete && image.currentSrc && !image.naturalWidth) image.remove();
