@@ -42,9 +42,10 @@ def check_not_last_voter(
     """
     member_id = effect["member"]
     state.require_member(member_id)
-    if state.active == (member_id,):
+    if state.is_indispensable(member_id):
         raise ProtocolError(
-            RejectionReason.BAD_ACTION, "the member is the only voter: no further block could be finalized"
+            RejectionReason.BAD_ACTION,
+            "the member is the only voter who can be a teller: no further block could be finalized",
         )
 
 
@@ -62,11 +63,11 @@ def enact_expel(effect: effect_types.Expulsion, poll: PollState, state: CoopStat
 
 
 def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:
-    """Suspend the target of a passed expulsion until it takes effect, unless they are the only voter."""
+    """Suspend the target of a passed expulsion until it takes effect, unless no teller would remain."""
     if poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
         return state
     entry = state.members[poll.effect["member"]]
-    if not entry.is_current or state.active == (entry.member_id,):
+    if not entry.is_current or state.is_indispensable(entry.member_id):
         return state
     return state.with_member(replace(entry, suspended_until_ms=max(poll.enact_at_ms, entry.suspended_until_ms)))
 

@@ -118,7 +118,7 @@ def _end_memberships(state: CoopState) -> CoopState:
         entry = state.members[member_id]
         if time_ms <= state.time_ms or not entry.is_current:
             state = state.with_departure(member_id, None)
-            if entry.is_current and state.active != (member_id,):
+            if entry.is_current and not state.is_indispensable(member_id):
                 state = state.with_member(replace(entry.without_readiness(state.slot, LEFT), suspended_until_ms=0))
     for member_id in state.probations:
         if state.members[member_id].status != NEWCOMER:

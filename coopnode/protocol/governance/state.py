@@ -322,6 +322,15 @@ class CoopState:
         """Sorted IDs of the members who can vote."""
         return self.members.active
 
+    def is_indispensable(self, member_id: bytes) -> bool:
+        """Return whether no other member could record decisions, so that this one has to stay active.
+
+        Since rules version 2 only ready members count, so the seats never fall to nodes that cannot fill them.
+        """
+        if self.rules_version < 2:
+            return self.active == (member_id,)
+        return self.members.teller_candidates == {member_id}
+
     def get_seat(self, member_id: bytes) -> SeatEntry:
         """Return whether a member has declined to be a teller or is on standby."""
         return self.seats.get(member_id, SeatEntry())

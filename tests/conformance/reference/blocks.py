@@ -171,7 +171,7 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
     member_row = state.members[member]
     require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_action")
     if kind == "leave":
-        require(state.active() != [member], "bad_action")
+        require(state.possible_tellers() != [member], "bad_action")
         state.departures[member] = state.time_ms + state.get_number("leave_ms")
     if kind == "reactivate":
         require(state.departures.pop(member, None) is not None or member_row["status"] == "dormant", "bad_action")
@@ -292,7 +292,11 @@ def activate_newcomers(state: ReferenceState) -> None:
 
 def end_memberships(state: ReferenceState) -> None:
     for member in sorted(state.departures):
-        if state.departures[member] <= state.time_ms and state.is_member(member) and state.active() != [member]:
+        if (
+            state.departures[member] <= state.time_ms
+            and state.is_member(member)
+            and state.possible_tellers() != [member]
+        ):
             state.members[member].update(status="left", suspended_ms=0, ready_ms=None, since_slot=state.slot)
     state.departures = {key: ms for key, ms in state.departures.items() if ms > state.time_ms and state.is_member(key)}
     state.probations = {key: row for key, row in state.probations.items() if state.members[key]["status"] == "newcomer"}

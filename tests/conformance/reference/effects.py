@@ -130,7 +130,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             state.check_application(effect["application"])
         case "suspend" | "expel":
             require(state.is_member(member), "not_member")
-            require(state.active() != [member], "bad_action")
+            require(state.possible_tellers() != [member], "bad_action")
         case "hold":
             require(state.is_member(member), "not_member")
         case "appeal":

@@ -307,7 +307,11 @@ def conclude_count(
         return
     poll.update(enact=now + poll["rule"][4], chosen=chosen)
     effect = get_proposal(poll)["effect"]
-    if effect["kind"] == "expel" and state.is_member(effect["member"]) and state.active() != [effect["member"]]:
+    if (
+        effect["kind"] == "expel"
+        and state.is_member(effect["member"])
+        and state.possible_tellers() != [effect["member"]]
+    ):
         member_row = state.members[effect["member"]]
         member_row["suspended_ms"] = max(member_row["suspended_ms"], poll["enact"])
 

@@ -326,6 +326,9 @@ class ReferenceState:
     def teller_candidates(self) -> list[bytes]:
         return [item for item in self.active() if self.members[item]["ready_ms"] is not None] or self.active()
 
+    def possible_tellers(self) -> list[bytes]:
+        return self.teller_candidates() if self.get_number("rules_version") >= 2 else self.active()
+
     def supports(self, member: bytes, version: int) -> bool:
         return self.versions.get(member, [1])[0] >= version
 

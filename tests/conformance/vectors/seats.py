@@ -75,4 +75,17 @@ def build_seat_vectors() -> list[Vector]:
     effect = make_election_effect("cleo", "anna", office="tellers")
     election = make_passed_poll(effect, chosen=(0, 1), fixture=returned, method="approval", options=["c", "a"], seats=2)
     add_case("elected on standby", "ends it", returned.with_polls(election))
+
+    unready = [make_member_entry(name, ready_ms=None) for name in ("bert", "cleo", "dora")]
+    anna = make_member_id("anna")
+    leave = {
+        "kind": "leave",
+        "statement": COOP.sign_statement("leave", "anna", {"slot": four.state.slot, "reason": ""}),
+    }
+    alone = four.with_changes(*unready)
+    add_case("last candidate leaves", "nobody else is ready", alone, leave, expect="bad_action")
+    add_case("last candidate leaves under version 1", "the others serve", BASE_STATE.with_changes(*unready), leave)
+    add_case("last candidate's notice ends", "they stay", alone.with_changes(departures={anna: AT_MS}))
+    expulsion = make_passed_poll({"kind": "expel", "member": anna}, fixture=four)
+    add_case("last candidate expelled", "the poll is void", alone.with_polls(expulsion))
     return vectors

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coopnode.protocol.governance import reconvene, visibility
+from coopnode.protocol.governance import reconvene, scheduled_effects, visibility
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import SeatEntry
 from coopnode.protocol.governance.state_restoration import restore_public_state, restore_state
@@ -63,3 +63,11 @@ def test_partition_is_harmless_only_where_majorities_share_an_honest_teller(size
 @pytest.mark.parametrize(("size", "threshold"), [(2, 1), (3, 1), (4, 2), (6, 2), (7, 3), (14, 3)])
 def test_nodes_join_more_calls_than_there_can_be_dishonest_tellers(size: int, threshold: int) -> None:
     assert reconvene.get_rule(STATES[size]).join_threshold == threshold
+
+
+@pytest.mark.parametrize(("rules_version", "stays"), [(1, False), (2, True)])
+def test_last_ready_member_stays_rather_than_seat_a_seller_node(rules_version: int, stays: bool) -> None:
+    state = make_coop(2, rules_version=rules_version).state
+    teller, seller = state.active
+    state = state.with_member(replace(state.members[seller], ready_ms=None)).with_departure(teller, state.time_ms)
+    assert scheduled_effects.apply_due_effects(state).tellers == (teller if stays else seller,)

@@ -114,6 +114,8 @@ def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> Mem
         raise NodeError(
             Message("You are the only active member, so nobody could record your departure. Stop the node instead.")
         )
+    if state.is_indispensable(context.member_id):
+        raise NodeError(Message("Only your node can record decisions. Leave once another member's node can."))
     context.sign_statement(tx, statements.LEAVE, {"slot": state.slot, "reason": request.reason})
     return _apply_change(tx, context)
 

@@ -93,11 +93,13 @@ def apply_key_change(action: Action, state: CoopState, block_context: BlockConte
 def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """Record a member's notice to leave. The delay lets them undo a notice given with a stolen key.
 
-    Raises ProtocolError (not_member; bad_action for the last voter).
+    Raises ProtocolError (not_member; bad_action if no teller would remain).
     """
     statement = _verify_self_statement(action, statements.LEAVE, state, block_context)
-    if state.active == (statement.member_id,):
-        raise ProtocolError(RejectionReason.BAD_ACTION, "the last active member cannot leave: no teller would remain")
+    if state.is_indispensable(statement.member_id):
+        raise ProtocolError(
+            RejectionReason.BAD_ACTION, "the last teller candidate cannot leave: no teller would remain"
+        )
     state = state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
     return state.with_departure(
         statement.member_id, state.time_ms + parameters.get_int_parameter(state.policy, "leave_ms")
