@@ -397,7 +397,7 @@ class GossipService:
             connection.close(rejection.reason, rejection.detail)
             return
         await self._sync_lagging_streams(connection)
-        await self._host.record_peer_synced(connection.peer, generation)
+        await self._host.record_peer_synced(connection.peer, generation, has_blocks=bool(connection.chain_slot))
 
     async def _sync_lagging_streams(self, connection: PeerConnection) -> None:
         """Schedule a sync for every catalog whose latest known version is ahead of the local copy."""

@@ -80,7 +80,7 @@ class PeerHost(NodeHost, Protocol):
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
         """Import finalized blocks. Raises ProtocolError for an invalid block."""
 
-    async def record_peer_synced(self, member_id: bytes, generation: int) -> None:
+    async def record_peer_synced(self, member_id: bytes, generation: int, *, has_blocks: bool) -> None:
         """Record that a peer has sent all its gossip, unless catching up has started over since `generation`."""
 
     async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:

@@ -97,13 +97,19 @@ class _BootstrapPeer(Struct, frozen=True):
             raise NodeError("The application was rejected: {reason}", reason=_get_problem_detail(response))
 
 
-async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> None:
+async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> list[str]:
     """Download and verify the co-op's roster, then apply for membership (non-voting if *associate*).
 
-    Works without a running node; `poll_for_admission` then waits for the block that admits us. Raises NodeError.
+    Works without a running node; `poll_for_admission` then waits for the block that admits us. Returns the
+    invitation's addresses from the one that answered on; those before it have failed. Raises NodeError.
     """
     code = _parse_invitation(context, text)
-    await _try_endpoints(context, code, lambda peer: _join_via(context, peer, code, associate=associate))
+
+    async def apply(peer: _BootstrapPeer) -> list[str]:
+        await _join_via(context, peer, code, associate=associate)
+        return [get_direct_url(url) for url in code.endpoints[code.endpoints.index(peer.address.url) :]]
+
+    return await _try_endpoints(context, code, apply)
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:

@@ -404,12 +404,12 @@ class NodeRuntime:
         if error is not None:
             raise error
 
-    async def record_peer_synced(self, member_id: bytes, generation: int) -> None:
+    async def record_peer_synced(self, member_id: bytes, generation: int, *, has_blocks: bool) -> None:
         """Record that a peer has sent all its gossip, unless catching up has started over since `generation`."""
 
         def record(tx: Transaction) -> None:
             if generation == catch_up.get_generation(tx):
-                self.context.record_peer_synced(tx, member_id)
+                self.context.record_peer_synced(tx, member_id, has_blocks=has_blocks)
 
         await self.run_action(record)
 

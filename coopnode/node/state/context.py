@@ -450,11 +450,16 @@ class NodeContext:
             state.needs_rebroadcast = False
             tx.post_commit.own_items.extend(self._load_own_statements(tx))
 
-    def record_peer_synced(self, tx: Transaction, member_id: bytes) -> None:
+    def record_peer_synced(self, tx: Transaction, member_id: bytes, *, has_blocks: bool = True) -> None:
         """Record that a peer has sent all its gossip, which may allow this node to sign as a teller."""
         catch_up = self.consensus.catch_up
         self.publisher.record_contact(tx)
-        catch_up.record_peer(member_id)
+        entry = self.require_state().members.get(member_id)
+        # Founders have no blocks at first either, but they are ready.
+        if has_blocks or (entry is not None and entry.ready_ms is not None):
+            catch_up.record_peer(member_id)
+        else:
+            catch_up.record_seller_node(member_id)
         catch_up.update(tx, self.require_state())
         if catch_up.is_complete and not self.publisher.awaited_branches:
             # Enough peers had their chance to return what a lost machine signed with an earlier key.

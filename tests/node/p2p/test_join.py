@@ -80,3 +80,11 @@ async def test_timeout_is_given_as_the_reason(tmp_path: Path, monkeypatch: pytes
         with pytest.raises(NodeError, match=f"{url}: the request timed out"):
             await join.join_coop(newcomer.context, invited["invitation"])
         has_failed.set()
+
+
+async def test_endpoint_that_failed_is_not_recommended(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        (anna,) = await cluster.create_coop("anna")
+        invited = await anna.run_operation(rpc(CreateInvitation), endpoints=["http://127.0.0.1:1", anna.node.url])
+        newcomer = await cluster.start("bert")
+        assert await join.join_coop(newcomer.context, invited["invitation"]) == [anna.node.url]

@@ -140,8 +140,9 @@ async def join_coop(
     verified = []
     if context.is_member:
         verified = await reconnect.reconnect(context, request.invitation, host)
+        addresses = context.database.read(list_other_urls, context)
     else:
-        await join.join_coop(context, request.invitation, associate=request.associate)
+        addresses = await join.join_coop(context, request.invitation, associate=request.associate)
     coop = context.require_coop()
     return rpc_schemas.JoinResult(
         coop=coop.state.name,
@@ -151,7 +152,7 @@ async def join_coop(
         state="member" if context.is_member else "applied",
         admission=parameters.get_choice_parameter(coop.state.policy, "admission"),
         reconnected=[address.url for address in verified],
-        addresses=context.database.read(list_other_urls, context),
+        addresses=list(dict.fromkeys(addresses))[:MAX_OTHER_ADDRESSES],
     )
 
 

@@ -116,10 +116,16 @@ def list_shareable_urls(tx: Transaction, context: NodeContext) -> list[str]:
         contact = contacts.get(member_id)
         if contact is None:
             shareable.append(urls[0])
-        elif not contact.fields.get("circuit_relays"):
+        elif not contact.fields.get("circuit_relays") and not _may_be_seller_node(context, contact):
             shareable.append(next((url for url in urls if url in list_endpoints(contact)), urls[0]))
     # Until it has met the members, a newcomer knows only the addresses in its invitation.
     return shareable or [address.url for address in addresses if address.member_id is None]
+
+
+def _may_be_seller_node(context: NodeContext, contact: SignedStatement) -> bool:
+    """Return whether a node looks like one that serves no roster and takes no applications (core.md §7.3)."""
+    is_ready = context.require_state().members[contact.member_id].ready_ms is not None
+    return contact.fields.get("replica") == "light" and not is_ready
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:

@@ -94,14 +94,15 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     stall = None
     candidates = state.members.teller_candidates
     reconvene = describe_calls(tx, context, calls, missing)
+    declined = {member_id for member_id in state.active if state.get_seat(member_id).is_declined}
     tellers = models.TellerAvailability(
         total=len(state.tellers),
         quorum=quorum_size(len(state.tellers)),
         missing=_name_members(tx, context, missing.intersection(state.tellers)),
         silence_ms=presence.get_silence_ms(state, is_dormant=False),
-        unready=_name_members(tx, context, set(state.active) - candidates),
+        unready=_name_members(tx, context, set(state.active) - candidates - declined),
         standby=_name_members(tx, context, state.standby_candidates),
-        declined=_name_members(tx, context, candidates - state.standby_candidates - state.regular_candidates),
+        declined=_name_members(tx, context, declined),
     )
     if since_ms is not None:
         remaining = candidates - missing

@@ -29,6 +29,7 @@ class TellerCatchUp:
         self._member_id = member_id
         self._is_clock_ahead = is_clock_ahead
         self._synced_peers: frozenset[bytes] = frozenset()
+        self._seller_nodes: set[bytes] = set()
         self._awaited_tellers: frozenset[bytes] = frozenset()
         self.is_complete = False
         """Whether three teller candidates have synced, or all that this node can reach. It then stays set."""
@@ -38,6 +39,10 @@ class TellerCatchUp:
     def record_peer(self, member_id: bytes) -> None:
         """Record that a peer has sent everything that it holds."""
         self._synced_peers |= {member_id}
+
+    def record_seller_node(self, member_id: bytes) -> None:
+        """Record that a peer keeps neither blocks nor others' votes, so it confirms nothing and is not waited for."""
+        self._seller_nodes.add(member_id)
 
     def reset(self, tx: Transaction) -> None:
         """Start over, because another holder of our keys may have voted since, or our chain was replaced."""
@@ -87,9 +92,9 @@ class TellerCatchUp:
         return not self._awaited_tellers
 
     def await_any(self, members: Collection[bytes]) -> bool:
-        """Ask for a sync with the other *members*, and return whether one has had it or there is none."""
+        """Ask for a sync with the other *members*, and return whether one has had it or none could help."""
         others = frozenset(members) - {self._member_id}
-        is_done = not others or not others.isdisjoint(self._synced_peers)
+        is_done = others <= self._seller_nodes or not others.isdisjoint(self._synced_peers)
         self._awaited_tellers = frozenset() if is_done else others
         return is_done
 

@@ -7,9 +7,11 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from coopnode.node.governance.members.rpc_schemas import CallToReconvene, RotateKey
+from coopnode.common.errors import NodeError
+from coopnode.node.governance.members.rpc_schemas import CallToReconvene, LeaveCoop, RotateKey
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p import peer_clocks
+from coopnode.node.p2p.messaging.addresses_and_relays import list_shareable_urls
 from coopnode.node.runtime.liveness import report as liveness_report
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -272,6 +274,19 @@ def test_sole_teller_whose_clock_has_jumped_closes_no_poll(net: InMemoryCoop, *,
     assert get_vote_counts(net, poll) == (1, 0, 0)
 
 
+@pytest.mark.parametrize("has_blocks", [False, True])
+def test_sole_teller_is_not_confirmed_by_a_seller_node(net: InMemoryCoop, *, has_blocks: bool) -> None:
+    restore_sole_teller(net)
+    context = net["anna"].context
+    state = context.require_state()
+    seller_id = bytes(20)  # admitted after the backup
+    context.write(context.record_peer_synced, seller_id, has_blocks=has_blocks)
+    catch_up = context.consensus.catch_up
+    assert catch_up.is_waiting_alone(state) is not has_blocks
+    assert catch_up.await_any([seller_id, *state.current]) is has_blocks
+    assert catch_up.await_any([seller_id])
+
+
 def test_restored_sole_teller_can_go_on_without_the_others(net: InMemoryCoop) -> None:
     restore_sole_teller(net)
     context = net["anna"].context
@@ -309,6 +324,26 @@ def test_new_member_who_declines_is_never_seated(
     sync_all(net)
     assert get_coop_state(net).teller_epoch == 0
     assert_decides(net, "bert")
+
+
+def test_seller_node_is_neither_awaited_nor_recommended_nor_left_alone(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert")
+    set_teller(net, "bert", is_willing=False)
+    bert = net["bert"].context
+    bert.write(bert.publish_contact, ["https://bert.example"], {"replica": "light", "relays": []})
+    sync_all(net)
+    context = net["anna"].context
+    assert context.database.read(list_shareable_urls, context) == ["https://bert.example"]
+
+    coop = context.require_coop()
+    unready = coop.state.members[bert.member_id].without_readiness(coop.state.slot)
+    context.ingest.coop = replace(coop, state=coop.state.with_member(unready))
+    assert context.database.read(list_shareable_urls, context) == []
+    tellers = context.database.read(liveness_report.build_report, context, []).tellers
+    assert tellers is not None
+    assert (len(tellers.declined), len(tellers.unready)) == (1, 0)
+    with pytest.raises(NodeError, match="Only your node can record decisions"):
+        net.run_operation("anna", rpc(LeaveCoop))
 
 
 @pytest.mark.parametrize(
