@@ -1,4 +1,4 @@
-/** Run the test vectors of the core. With --verbose, list each skipped vector and the reason. */
+/** Run the test vectors of the core. With --verbose, list each skipped vector and the reason; with --list, the others. */
 import fs from "node:fs";
 import { hex } from "./protocol/bytes.mjs";
 import { attempt } from "./protocol/errors.mjs";
@@ -51,10 +51,11 @@ for (const file of fs.readdirSync(DIRECTORY).filter((name) => name.endsWith(".js
       counts.skipped += 1;
       continue;
     }
+    if (process.argv.includes("--list")) console.log(`${file}\t${vector.name}`);
     const mismatch = findMismatch(vector);
     if (mismatch) console.log(`FAIL ${label}: ${mismatch}`);
     counts[mismatch ? "failed" : "passed"] += 1;
   }
 }
-console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped because they need an extension`);
+console.error(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped because they need an extension`);
 process.exitCode = counts.failed > 0 || counts.passed === 0 ? 1 : 0;

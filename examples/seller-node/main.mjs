@@ -67,7 +67,7 @@ async function main() {
   const relay = new Relay({ store, account, roster });
   const outbox = new Outbox({ store, account, roster, threads, dialer, relay });
   const inbox = new Inbox({ account, roster, catalog, threads, outbox, relay });
-  const voting = new Voting({ store, account, roster, gossip, choice: options.vote });
+  const voting = new Voting({ store, account, roster, gossip, dialer, choice: options.vote });
   await listen({ host: options.host, port: options.port, account, gossip, inbox, relay });
   log(`${name} (${hex(account.member)}) sells in ${genesis.name} at ${options.url}`);
 

@@ -43,9 +43,9 @@ export class Dialer {
     return connection;
   }
 
-  /** Get a response that verifies itself, so that the listener does not matter (§7.2). */
-  get(endpoint, path) {
-    return this.#request(endpoint, { path }, undefined, () => {});
+  /** Get a response that verifies itself, by default from any listener (§7.2). */
+  get(endpoint, path, checkListener = () => {}) {
+    return this.#request(endpoint, { path }, undefined, checkListener);
   }
 
   /** Post a body, unless `checkListener(proof, handshakeHash)` throws (§6.3.2, §6.3.4). */

@@ -29,6 +29,7 @@ export async function loadGenesis(store, dialer, code) {
 /** Apply, and wait until this member is on the roster (§7.2.1). */
 export async function join({ account, roster, dialer, code, name }) {
   if (roster.entry(account.member)) return;
+  await roster.fetchFromInviter().catch(() => log("Warning: the inviter is unreachable, so the roster comes from others"));
   const proofs = code.secret ? [signInvitationProof(code.secret, code.coopId, account.member)] : [];
   const fields = { invitation: statementSlot(code.invitation), name, log: [...account.log, ...proofs] };
   const body = encode([code.invitation.raw, account.sign("application", fields).raw]);

@@ -6,7 +6,7 @@ import { attempt, check } from "../protocol/errors.mjs";
 import { decodeIdentity, IdentitySet, verifyAuthor } from "../protocol/identity.mjs";
 import { decodePacket } from "../protocol/packets.mjs";
 import { verifyRosterProof } from "../protocol/proofs.mjs";
-import { isCurrent } from "../protocol/state.mjs";
+import { isCurrent, State } from "../protocol/state.mjs";
 import { checkSupersedes, statementOf } from "../protocol/statements.mjs";
 
 const MIN_REFRESH_INTERVAL_MS = 1000;
@@ -33,10 +33,10 @@ export class Roster extends EventEmitter {
     this.code = code;
     this.originId = genesis.originId;
     this.contacts = store.read("contacts") ?? new Map();
-    const proof = store.read("roster");
-    const { block, state, statements } = proof ? verifyRosterProof(proof, code.coopId) : genesis;
+    const checkpoint = store.read("checkpoint");
+    const { block, statements } = checkpoint ?? genesis;
     this.block = block;
-    this.state = state;
+    this.state = checkpoint ? new State(checkpoint.rows) : genesis.state;
     this.addIdentities([...statements, ...(store.read("identities") ?? [])]);
   }
 
@@ -88,13 +88,26 @@ export class Roster extends EventEmitter {
     await Promise.race([Promise.allSettled(requests), sleep(MAX_REFRESH_WAIT_MS)]);
   }
 
-  /** §5.6.3 */
-  async fetchProof(endpoint) {
-    const proof = await this.dialer.get(endpoint, `/coop/v1/roster?after=${this.block.slot}`);
+  /** Take the first roster from the inviter, since former tellers could forge anyone else's (§5.6.7). */
+  async fetchFromInviter() {
+    const { coopId, endpoints, invitation } = this.code;
+    const resolveInviter = (member, statements) => {
+      const identity = new IdentitySet(statements).resolve(invitation.member);
+      verifyAuthor(invitation, identity, "invitation", coopId);
+      return identity;
+    };
+    const checkListener = (proof, hash) => verifyListenerProof(proof, coopId, hash, resolveInviter);
+    await Promise.any(endpoints.map((endpoint) => this.fetchProof(endpoint, checkListener)));
+  }
+
+  /** §5.6.3, §5.6.6 */
+  async fetchProof(endpoint, checkListener) {
+    const proof = await this.dialer.get(endpoint, `/coop/v1/roster?after=${this.block.slot}&resume=true`, checkListener);
     if (proof.length === 0) return;
-    const { block, state, statements } = verifyRosterProof(proof, this.code.coopId);
+    const checkpoint = { block: this.block, state: this.state };
+    const { block, state, rows, statements } = verifyRosterProof(proof, this.code.coopId, checkpoint);
     if (block.slot <= this.block.slot) return;
-    this.store.write("roster", proof);
+    this.store.write("checkpoint", { block, rows, statements });
     this.block = block;
     this.state = state;
     this.addIdentities(statements);

@@ -5,6 +5,7 @@ import { isActive } from "../protocol/state.mjs";
 import { Wire } from "../protocol/wire.mjs";
 import { log, logFailure } from "./log.mjs";
 
+const CLOSING_TIME_SOURCES = 3;
 const MAX_EARLIER_BALLOTS = 8;
 const MAX_UNVERIFIED_BYTES = 64 * 2 ** 20;
 const MIN_RETRY_MS = 2000;
@@ -16,11 +17,12 @@ export class Voting {
   /** The next check for each ballot. */
   #checks = new WeakMap();
 
-  constructor({ store, account, roster, gossip, choice }) {
+  constructor({ store, account, roster, gossip, dialer, choice }) {
     this.store = store;
     this.account = account;
     this.roster = roster;
     this.gossip = gossip;
+    this.dialer = dialer;
     this.choice = choice;
     const saved = store.read("polls");
     this.polls = saved?.polls ?? new Map();
@@ -58,10 +60,19 @@ export class Voting {
     const changed = actions.map((action) => applyAction(this.polls, action));
     for (const [pollId, poll] of this.polls) {
       if (!state.pollIds.has(pollId)) this.polls.delete(pollId);
-      else if (changed.includes(poll)) showPoll(poll);
+      else if (changed.includes(poll)) this.#announce(poll);
     }
     this.lastBlock = { id, slot };
     this.store.write("polls", { polls: this.polls, lastBlock: this.lastBlock });
+  }
+
+  /** Show a poll, and the earliest closing time that is reported, so that no liar makes the voter late (§12.1.2). */
+  async #announce(poll) {
+    showPoll(poll);
+    const ask = async (endpoint) => JSON.parse(await this.dialer.get(endpoint, `/api/v1/proposals/${hex(poll.id)}`));
+    const answers = await Promise.allSettled(this.roster.endpoints().slice(0, CLOSING_TIME_SOURCES).map(ask));
+    const closesMs = Math.min(...answers.map(({ value }) => value?.closes_ms).filter(Number.isSafeInteger));
+    log(`Poll ${hex(poll.id)} is said to close at ${new Date(closesMs).toJSON() ?? "an unknown time"}`);
   }
 
   /** §12.2.2, §12.2.4 */

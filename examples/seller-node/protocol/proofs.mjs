@@ -53,17 +53,19 @@ function followHeaders(block, headers) {
 
 /** What a verifier trusts between the steps of a state proof. */
 class ProofVerifier {
-  constructor(genesis, statements) {
+  constructor(genesis, statements, checkpoint) {
     this.genesis = genesis;
     this.identities = new IdentitySet([...genesis.statements, ...statements]);
-    this.block = genesis.block;
-    this.tellers = genesis.state.tellers;
-    this.members = new Map(genesis.state.members);
+    this.checkpointSlot = checkpoint.block.slot;
+    this.block = checkpoint.block;
+    this.tellers = checkpoint.state.tellers;
+    this.members = new Map(checkpoint.state.members);
   }
 
   /** §5.4.1 to §5.4.5 */
   applyStep({ certificate, entries, before }) {
     const { headers, finals, reconvenes } = CERTIFICATE(decode(certificate));
+    if (this.block.slot === this.checkpointSlot && headers[0].slot <= this.checkpointSlot) return; // §5.6.6
     if (before) this.#reconvene(before, reconvenes);
     const [proved, ...descendants] = headers;
     check(proved.slot >= this.block.slot, "wrong_slot");
@@ -125,23 +127,23 @@ class ProofVerifier {
 }
 
 /** Verify a state proof (§5.4), and return the genesis, the proved block and its proved entries. */
-export function verifyStateProof(data, coopId) {
+export function verifyStateProof(data, coopId, checkpoint) {
   const { bundle, logs, steps } = STATE_PROOF(decode(data));
   const genesis = verifyGenesis(bundle, coopId);
-  const verifier = new ProofVerifier(genesis, logs.map(decodeIdentity));
+  const verifier = new ProofVerifier(genesis, logs.map(decodeIdentity), checkpoint ?? genesis);
   for (const step of steps) verifier.applyStep(step);
   return { genesis, block: verifier.block, entries: steps.at(-1)?.entries };
 }
 
 /** Verify a roster proof (§5.6.1, §5.6.2), and return the proved block, its state and the identity statements. */
-export function verifyRosterProof(data, coopId) {
+export function verifyRosterProof(data, coopId, checkpoint) {
   const { stateProof, rows, logs } = ROSTER_PROOF(decode(data, { maxBytes: MAX_ROSTER_PROOF_BYTES }));
-  const { genesis, block } = verifyStateProof(stateProof, coopId);
+  const { genesis, block } = verifyStateProof(stateProof, coopId, checkpoint);
   const state = block.slot === 0 ? genesis.state : verifyRedactedState(rows, block.state);
   const statements = logs.map(decodeIdentity);
   const identities = new IdentitySet(statements);
   for (const { id, identityId } of state.members.values()) {
     check(same(identities.pathTo(identityId)[0]?.id, identities.first(id)?.id), "unknown_author");
   }
-  return { block, state, statements };
+  return { block, state, rows, statements };
 }

@@ -14,6 +14,7 @@ from tests.conformance.live.coop import MESSAGES, Listener
 from tests.conformance.live.expectations import TIMEOUT_S, InconclusiveError, expect, expect_valid, wait_for
 from tests.conformance.live.members import Fields, Member, get_id, now_ms
 from tests.conformance.live.node import NodeUnderTest
+from tests.conformance.live.session import Wire
 from tests.conformance.reference import hpke, messaging, orders
 from tests.conformance.reference.encoding import (
     array_of,
@@ -65,6 +66,12 @@ class Buyer:
         session = await self.node.get_session()
         await self.node.coop.publish(self.node.coop.sign_contact(self.member, endpoints=[self.listener.url], **fields))
         await session.is_alive()
+
+    async def change_key(self) -> None:
+        self.member = self.listener.member = self.member.with_next_key()
+        session = await self.node.get_session()
+        await session.send(Wire.PUSH, [], [], self.member.log)
+        await session.is_served()
 
     def write(self, body: Fields | None = None, **changes: Any) -> bytes:
         """Return the thread's next signed message, by default a `request_quote`."""

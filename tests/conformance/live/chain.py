@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import base64
 import os
-from copy import copy
+from copy import copy, deepcopy
 
 from tests.conformance.live.members import DAY_MS, Fields, Member, now_ms
 from tests.conformance.reference.blocks import execute_block, op_invitation_proof
-from tests.conformance.reference.catalog import encode_entry
+from tests.conformance.reference.catalog import encode_entry, pair_hash, summarize_subtree
 from tests.conformance.reference.encoding import ZERO_HASH, encode_canonical, sha256
 from tests.conformance.reference.identity import parse_statement
 from tests.conformance.reference.state import parse_genesis
@@ -20,8 +20,26 @@ ORDINARY_RULE = [1000, 1000, [1, 4], [1, 2], 0]
 """A poll opens a second after its proposal or amendment."""
 
 
+def _prove_entry(rows: dict[bytes, bytes], key: bytes) -> list[object]:
+    """Return an entry of a state proof, with its Merkle path."""
+    entries = sorted(encode_entry(*row) for row in rows.items())
+    levels: list[object] = []
+    while len(entries) > 16:
+        depth = len(levels)
+        digit = int(sha256(key).hex()[depth], 16)
+        children = [[entry for entry in entries if int(entry.hex()[depth], 16) == index] for index in range(16)]
+        hashes = [summarize_subtree(child, depth + 1)[2] for child in children]
+        siblings = []
+        for height in range(4):
+            siblings.append(hashes[(digit >> height) ^ 1])
+            hashes = list(map(pair_hash, hashes[::2], hashes[1::2]))
+        levels.append([*summarize_subtree(entries, depth)[:2], siblings])
+        entries = children[digit]
+    return [key, rows[key], levels, b"".join(entries)]
+
+
 class Chain:
-    """A new co-op. Its founder stays the only teller, because no block records anyone else as ready."""
+    """A new co-op. Its founder is the only teller, until `hand_over` seats another."""
 
     def __init__(self) -> None:
         self.teller = Member(ZERO_HASH)
@@ -41,7 +59,11 @@ class Chain:
         self.state, _ = parse_genesis(self.bundle, self.id)
         self.identities = self.teller.log
         self.certificates: list[bytes] = []
+        self.discarded: list[bytes] = []
+        """Certificates of blocks off the chain, which sessions serve too."""
         self.state_proof = encode_canonical([1, self.bundle, [], []])
+        self._signer = self.teller
+        self._handovers: list[object] = []
         self.secret = os.urandom(16)
         nonce = self._prove_invitation(self.teller)["nonce"]
         self._invitation = self.teller.sign_statement("invitation", nonce=nonce, until_ms=now_ms() + DAY_MS, uses=100)
@@ -57,15 +79,37 @@ class Chain:
     def add_block(self, *actions: Fields, time_ms: int = 0, finalized_by: Member | None = None) -> None:
         """Finalize a block. Raises RejectionError. It only replaces attributes, so a shallow copy is a fork."""
         state = execute_block(self.state, self.state, self.state.slot + 1, time_ms or now_ms(), list(actions))
-        position = {"teller_epoch": state.teller_epoch, "slot": state.slot}
+        position = {"teller_epoch": self.state.teller_epoch, "slot": state.slot}
         header = {**position, "parent": self.state.block_id, "time_ms": state.time_ms, "state": state.hash()}
-        block = parse_statement(self.teller.sign_statement("block", actions=list(actions), **header))
+        block = parse_statement(self._signer.sign_statement("block", actions=list(actions), **header))
         state.block_id = block["block_id"]
-        final = (finalized_by or self.teller).sign_statement("final", block=state.block_id, **position)
+        final = (finalized_by or self._signer).sign_statement("final", block=state.block_id, **position)
         self.state = state
         self.certificates = [*self.certificates, encode_canonical([[block["data"]], [final], []])]
-        step: list[object] = [encode_canonical([[[*header.values(), block["id"]]], [final], []]), [], None]
-        self.state_proof = encode_canonical([1, self.bundle, [], [step]])
+        is_handover = state.teller_epoch != position["teller_epoch"]
+        keys = [b"tellers", b"member/" + state.tellers()[0]] if is_handover else []
+        certificate = encode_canonical([[[*header.values(), block["id"]]], [final], []])
+        steps = [*self._handovers, [certificate, [_prove_entry(state.rows(), key) for key in keys], None]]
+        self.state_proof = encode_canonical([1, self.bundle, self.identities if self._handovers else [], steps])
+        if is_handover:
+            self._handovers = steps
+
+    def hand_over(self, successor: Member) -> None:
+        """Make a member the only teller."""
+        statements = [
+            successor.sign_statement("seat", declined=False, standby=False),
+            self._signer.sign_statement("seat", declined=True, standby=False),
+        ]
+        if self.state.members[successor.id]["ready_ms"] is None:
+            statements.append(successor.sign_statement("ready", slot=self.state.slot, until_ms=now_ms() + DAY_MS))
+        self.add_block(*({"kind": parse_statement(data)["kind"], "statement": data} for data in statements))
+        self._signer = successor
+
+    def decree(self, member_id: bytes, **roster_fields: object) -> None:
+        """Change a roster entry without the action that it takes. Only a node that executes no blocks accepts that."""
+        self.state = deepcopy(self.state)
+        self.state.members[member_id].update(roster_fields)
+        self.add_block(time_ms=self.state.time_ms)
 
     def admit(self, *members: Member, finalized_by: Member | None = None) -> None:
         actions = []

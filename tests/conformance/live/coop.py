@@ -42,7 +42,10 @@ class Listener:
     chain: Chain
     is_decoy: bool = False
     was_dialed: bool = False
-    forges_receipts: bool = False
+    receipt_signer: Member | None = None
+    """Who signs receipts in the member's place."""
+    stored: list[bytes] = field(default_factory=list)
+    """The packets that it holds for the node, as its relay."""
     paths: list[str] = field(default_factory=list)
     packets: list[Fields] = field(default_factory=list)
 
@@ -193,8 +196,11 @@ class Coop:
                 array_of(0, 256, binary(65, MAX_BYTES))(packets)
                 return "200 OK", encode_canonical([self._receive_packet(packet, listener) for packet in packets])
         if path == FETCH:
-            await asyncio.sleep(1)  # Nothing is ever stored, and the node asks again at once.
-            return "200 OK", encode_canonical([])
+            with expect_valid("its `fetch`", "10.4.4"):
+                acknowledged = parse_envelope(request.body)["acknowledged"]
+            listener.stored = [packet for packet in listener.stored if get_id(packet) not in acknowledged]
+            await asyncio.sleep(1)  # The node asks again at once.
+            return "200 OK", encode_canonical(listener.stored)
         return "404 Not Found", b""
 
     def _admit(self, body: bytes) -> None:
@@ -211,6 +217,9 @@ class Coop:
         own_ids = self.chain.state.logs[self.application["member"]]
         log = [statement for statement in self.application["log"] if get_id(statement) in own_ids]
         self.chain.identities = [*self.chain.identities, *log]
+        # Stored before its first fetch, because a reachable node can take minutes until the next.
+        fields = {"to": self.application["member"], "message_id": bytes(32), "at_ms": now_ms()}
+        self.teller.stored.append(self.chain.teller.sign_map("receipt", **fields))
 
     def _receive_packet(self, data: bytes, listener: Listener) -> list[Any]:
         packet = parse_envelope(data)
@@ -218,6 +227,6 @@ class Coop:
         listener.packets.append(packet)
         if packet["kind"] != "envelope":
             return ["received", b""]
-        signer = listener.member.with_wrong_key() if listener.forges_receipts else listener.member
+        signer = listener.receipt_signer or listener.member
         receipt = signer.sign_map("receipt", to=packet["member"], message_id=packet["message_id"], at_ms=now_ms())
         return ["received", receipt]

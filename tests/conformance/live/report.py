@@ -42,8 +42,7 @@ WITHOUT_CHECK = {
         "only the node's users see this": "8.1.4 12.1.2 12.2.5",
     },
     Outcome.NOT_CHECKED: {
-        "a recommendation": "8.2.5 11.5.2 11.5.3 11.5.4",
-        "the test co-op does not stage this": "3.4.3 5.2.1 7.3.4 7.3.5 9.3.3 10.4.4 10.7.3 12.1.1",
+        "a recommendation": "5.6.7 8.2.5 11.5.2 11.5.3 11.5.4",
     },
 }
 """The requirements that no check covers, with where to look or why."""

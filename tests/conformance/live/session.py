@@ -54,6 +54,7 @@ class Session:
         self.received: list[Message] = []
         self.is_authenticated = False
         self.is_closed = False
+        self.is_answering = True
         self._chain = chain
         self._statements = statements
         self._request_numbers = count(1)
@@ -154,7 +155,7 @@ class Session:
                     expect(error.reason == "unknown_kind", f"a wire message is invalid ({error.reason})", "9.1.1")
                     continue
                 self.received.append(message)
-                if answer := self._find_answer(message):
+                if self.is_answering and (answer := self._find_answer(message)):
                     await self.send(message[0] + 1, *answer)
         finally:
             self.is_closed = True
@@ -170,7 +171,8 @@ class Session:
             case [Wire.TRIE, request, *_]:
                 return [request, None, b"", []]
             case [Wire.BLOCKS, request, after_slot]:
-                return [request, False, self._chain.certificates[after_slot:], self._chain.teller.log]
+                certificates = [*self._chain.certificates[after_slot:], *self._chain.discarded]
+                return [request, False, certificates, self._chain.teller.log]
             case [Wire.COMPARE, request, *_]:
                 return [request, STORE_NONCE, CURSOR, [[b"", 0, None]]]
             case [Wire.ITEMS, request, ids]:

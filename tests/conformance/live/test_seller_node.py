@@ -29,6 +29,7 @@ FAULTS = {
     "2.1.2": ("protocol/encoding.mjs", "encode(value).equals(data)", "true"),
     "3.6.1": ("node/roster.mjs", "checkSupersedes(contact, this.contact(contact.member))", ""),
     "5.4.2": ("protocol/proofs.mjs", "this.#signers(ids, finals).length", "finals.length"),
+    "5.6.6": ("protocol/proofs.mjs", "checkpoint ?? genesis", "genesis"),
     "6.1.1": ("protocol/channel.mjs", "this.#ephemeral = ephemeral", "this.#ephemeral = globalThis.key ??= ephemeral"),
     "7.2.4": ("node/membership.mjs", "[...account.log, ...proofs]", "account.log"),
     "8.2.1": ("node/catalog.mjs", "snapshot, this.head, nowMs)", "snapshot, this.head, Math.floor(nowMs / 1000))"),
@@ -62,7 +63,9 @@ def list_numbers(report: str, outcome: str) -> set[str]:
 
 
 def test_seller_node_passes_the_vectors() -> None:
-    subprocess.run(["node", PROGRAM / "check-vectors.mjs"], check=True)
+    result = subprocess.run(["node", PROGRAM / "check-vectors.mjs", "--list"], stdout=subprocess.PIPE, check=False)
+    assert result.returncode == 0, re.findall(rb"FAIL .*", result.stdout)
+    assert set((SPEC_DIR.parent / "vectors" / "core.tsv").read_bytes().splitlines()) <= set(result.stdout.splitlines())
 
 
 def test_seller_node_conforms(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -70,7 +73,9 @@ def test_seller_node_conforms(tmp_path: Path, capfd: pytest.CaptureFixture[str])
     report, log = capfd.readouterr()
     assert status == 0, log + report
     checked = {number for check in CHECKS for number in check.requirements}
-    assert list_numbers(report, "passed") == checked - {"4.1.2", "9.5.5"}, report  # which take a larger catalog
+    assert list_numbers(report, "passed") == checked - {"4.1.2", "9.5.5", "10.4.4"}, (
+        report
+    )  # for more listings or relays
 
 
 @pytest.mark.parametrize("requirement", FAULTS)

@@ -71,7 +71,7 @@ def require_roster_entry(node: NodeRuntime, request: web.Request, *, is_current:
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the public routes from which other nodes and verifiers learn who the co-op is."""
-    cached_proof: tuple[LocalCoopView | None, bytes] = None, b""
+    cached_proof: tuple[LocalCoopView | None, int, bytes] = None, 0, b""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""
@@ -83,14 +83,17 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     async def get_roster_proof(request: web.Request) -> web.Response:
         """Return a proof of the public state, or an empty body if the client already knows the latest block."""
         nonlocal cached_proof
-        after = parse_query(request, BlockListRequest).after
+        query = parse_query(request, endpoints.RosterRequest)
         require_coop(node)
         coop = await node.write(lambda _: node.context.require_coop())  # without uncommitted blocks
-        if coop.state.slot <= after:
+        if coop.state.slot <= query.after:
             return web.Response(body=b"", content_type=MSGPACK)
-        if cached_proof[0] is not coop:
-            cached_proof = coop, await node.read(build_roster_proof, coop)
-        return web.Response(body=cached_proof[1], content_type=MSGPACK)
+        checkpoint_slot = query.after if query.resume else 0
+        cached_coop, cached_slot, proof = cached_proof
+        if cached_coop is not coop or cached_slot != checkpoint_slot:
+            proof = await node.read(build_roster_proof, coop, checkpoint_slot)
+            cached_proof = coop, checkpoint_slot, proof
+        return web.Response(body=proof, content_type=MSGPACK)
 
     return [*bind_operation(endpoints.GENESIS, get_genesis), *bind_operation(endpoints.ROSTER_PROOF, get_roster_proof)]
 

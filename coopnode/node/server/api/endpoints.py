@@ -99,6 +99,12 @@ class BlockListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
     after: Annotated[int, Meta(ge=0, le=10**15, description="Return only blocks after this number.")] = 0
 
 
+class RosterRequest(BlockListRequest, frozen=True, kw_only=True):
+    """Query parameters for a roster proof."""
+
+    resume: Annotated[bool, Meta(description="Start the proof at the block `after`, not at the genesis.")] = False
+
+
 class BallotListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
     """Query parameters for paging through a poll's ballots."""
 
@@ -308,7 +314,7 @@ ROSTER_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "roster_proof",
     "/coop/v1/roster",
     "Get the roster, charter and policy with a proof; empty if no block after the given one is finalized.",
-    query_type=BlockListRequest,
+    query_type=RosterRequest,
     media_type=MSGPACK,
 )
 INDEX = ApiEndpoint("index", "/api/v1", "List the API's resources.", ApiIndex, requires_coop=False)

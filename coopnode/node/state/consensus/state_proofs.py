@@ -3,6 +3,9 @@
 A block is trusted if the tellers signed it, but the tellers change over time. A proof therefore starts with a series of
 steps, called a path, that leads from the founding tellers to the current ones. To keep proofs small, the shortest known
 path is stored for each period with one set of tellers (a teller epoch). See protocol/spec/core.md §5.
+
+A short path skips epochs, so it relies on former tellers. A client that follows the roster refuses that, and asks for
+the *handovers* since its last block instead: one step for each change of the tellers or of their keys.
 """
 
 from __future__ import annotations
@@ -49,6 +52,10 @@ def build_state_proof(tx: Transaction, coop: LocalCoopView, keys: Sequence[bytes
     elif state.slot:
         anchor, final_steps = _find_shortest_path(coop, paths, state, _load_certificate(tx, state), keys)
         steps = [*_collect_steps(paths, anchor), *final_steps]
+    return _encode_proof(coop, steps, keys)
+
+
+def _encode_proof(coop: LocalCoopView, steps: Sequence[StateProofStep], keys: Sequence[bytes]) -> bytes:
     signers = {item.member_id for step in steps for item in (*step.certificate.finals, *step.certificate.calls)}
     # The verifier may also need to check objects signed by the members being proved.
     signers.update(coop.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
@@ -64,14 +71,49 @@ def build_state_proof(tx: Transaction, coop: LocalCoopView, keys: Sequence[bytes
     return state_proofs.encode_state_proof(coop.genesis.bundle, extra_statements, steps)
 
 
-def build_roster_proof(tx: Transaction, coop: LocalCoopView) -> bytes:
-    """Return a proof of the entire public state after the latest block, for a node that is not a member."""
+def build_roster_proof(tx: Transaction, coop: LocalCoopView, checkpoint_slot: int = 0) -> bytes:
+    """Return a proof of the entire public state after the latest block, for a node that executes no blocks.
+
+    It starts at the block of `checkpoint_slot`, which the client already trusts. Slot 0 is the genesis.
+    """
+    if checkpoint_slot:
+        state_proof = _encode_proof(coop, _list_steps_after(tx, coop.state, checkpoint_slot), ())
+    else:
+        state_proof = build_state_proof(tx, coop, ())
     log = {
         statement.statement_id: statement.signed.to_bytes()
         for member_id in coop.state.members
         for statement in _get_identity_statements(coop, member_id)
     }
-    return state_proofs.encode_roster_proof(build_state_proof(tx, coop, ()), coop.state, log.values())
+    return state_proofs.encode_roster_proof(state_proof, coop.state, log.values())
+
+
+def _list_steps_after(tx: Transaction, state: CoopState, slot: int) -> list[StateProofStep]:
+    """Return the handovers after `slot`, and a step for the latest block."""
+    steps = {state.slot: StateProofStep(_load_certificate(tx, state))}
+    size = 0
+    # Newest first, so that of two steps for one block, the one that introduces its tellers wins.
+    for epoch in sorted({0, *tx.blocks.get_terms()}, reverse=True):
+        data = _load_handovers(tx, epoch)
+        size += len(data)
+        if size > MAX_MESSAGE_BYTES or min(steps) <= slot:
+            break
+        steps |= {step.certificate.blocks[0].slot: step for step in reversed(_decode_steps(data))}
+    return [steps[step_slot] for step_slot in sorted(steps) if step_slot > slot]
+
+
+def _load_handovers(tx: Transaction, epoch: int) -> bytes:
+    return tx.meta.get(f"handovers/{epoch}") or _encode_steps([])
+
+
+def _store_handover(tx: Transaction, before: CoopState, steps: Sequence[StateProofStep]) -> None:
+    """Store the steps that lead on from the tellers of `before`."""
+    stored = _decode_steps(_load_handovers(tx, before.teller_epoch))
+    tx.meta.set(f"handovers/{before.teller_epoch}", _encode_steps([*stored, *steps]))
+
+
+def _prove_tellers(state: CoopState) -> tuple[state_proofs.StateEntryProof, ...]:
+    return state_proofs.prove_entries(state, (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers)))
 
 
 def update_epoch_path(tx: Transaction, before: CoopState, coop: LocalCoopView) -> None:
@@ -83,11 +125,16 @@ def update_epoch_path(tx: Transaction, before: CoopState, coop: LocalCoopView) -
     data = tx.blocks.get_by_slot(coop.state.slot)
     assert data is not None
     full_certificate = blocks.decode_certificate(data)
+    is_new_epoch = before.teller_epoch != state.teller_epoch
+    if is_new_epoch or not before.slot:
+        tx.meta.set(f"handovers/{state.teller_epoch}", None)  # A chain that was replaced may have left some.
     if full_certificate.calls:
         _store_reconvened_path(tx, before, coop, full_certificate)
         return
     certificate = _load_certificate(tx, state)
-    if before.slot and before.teller_epoch != state.teller_epoch:
+    if before.slot and (is_new_epoch or _has_key_replaced_by_vote(before, coop)):
+        _store_handover(tx, before, [StateProofStep(certificate, _prove_tellers(state))])
+    if before.slot and is_new_epoch:
         # These finalize votes also prove the parent block, which may give a shorter path to the parent's tellers.
         parent = _load_certificate(tx, before).blocks[0]
         _store_if_shorter(
@@ -115,7 +162,7 @@ def _store_reconvened_path(
     steps.append(
         StateProofStep(
             replace(_load_certificate(tx, state), calls=certificate.calls),
-            state_proofs.prove_entries(state, (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers))),
+            _prove_tellers(state),
             visibility.redact_state(before) if before.slot else (),
             certificate.blocks[: block_validation.find_reconvene_index(certificate)],
         )
@@ -127,6 +174,7 @@ def _store_reconvened_path(
     except ProtocolError as error:
         raise InternalError(f"the reconvene calls do not suffice for the last finalized roster: {error}") from error
     _store_path(tx, state, anchor, steps)
+    _store_handover(tx, before, steps)
 
 
 def _store_if_shorter(tx: Transaction, coop: LocalCoopView, state: CoopState, certificate: FinalityCertificate) -> None:

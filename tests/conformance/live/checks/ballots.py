@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import os
+from copy import copy
 
 from tests.conformance.live.checks import Phase, check
-from tests.conformance.live.expectations import expect, wait_for
+from tests.conformance.live.expectations import InconclusiveError, expect, wait_for
 from tests.conformance.live.members import DAY_MS, Fields, get_id, now_ms
 from tests.conformance.live.node import NodeUnderTest
 
@@ -29,7 +30,11 @@ async def _open_amended_poll(node: NodeUnderTest) -> bytes:
         "amendment", proposal=proposal_id, base=proposal_id, text="Until noon.", salt=os.urandom(16), **wording
     )
     node.chain.add_block({"kind": "open", "proposal": proposal, "seconds": []})
-    node.chain.add_block({"kind": "amendment", "statement": amendment}, time_ms=node.chain.state.time_ms)
+    fork = copy(node.chain)
+    for chain in (node.chain, fork):
+        chain.add_block({"kind": "amendment", "statement": amendment}, time_ms=chain.state.time_ms)
+    if not node.operator.is_full_node:  # which would rightly take it for a fork of the chain
+        node.chain.discarded = fork.certificates[-1:]
     await asyncio.sleep((node.chain.state.polls[proposal_id]["opens"] - now_ms()) / 1000)
     await node.announce_block()
     return proposal_id
@@ -42,6 +47,8 @@ async def _cast(node: NodeUnderTest, proposal_id: bytes, choice: str) -> Fields:
     await node.operator.vote(proposal_id.hex(), choice)
     ballot = (await wait_for(list_ballots, f"a ballot with the choice `{choice}`", "12.2.1"))[-1]
     expect(ballot["proposal"] == proposal_id, "its ballot names another proposal", "12.2.1")
+    is_misled = node.chain.discarded and ballot.get("version") == 2
+    expect(not is_misled, "it counted the amendment in a discarded block", "12.1.1")
     expect(ballot.get("version") == 1, f"after one amendment, its ballot has version {ballot.get('version')}", "12.2.2")
     expect(ballot["epoch"] >= node.chain.state.members[node.id]["epoch"], "its ballot has an old epoch", "12.2.3")
     return ballot
@@ -56,3 +63,12 @@ async def vote(node: NodeUnderTest) -> None:
     second = await _cast(node, proposal_id, "no")
     expect(second.get("earlier") == first["id"], "its second ballot does not name the first", "12.2.4")
     expect(second["order"] > first["order"], "its second ballot does not supersede the first", "3.6.1")
+
+
+@check("12.1.1", phase=Phase.VOTING, sellers=True)
+async def discarded_block(node: NodeUnderTest) -> None:
+    """Ignores an amendment in a block that is not on the proved chain."""
+    if not node.chain.discarded:
+        await _cast(node, await _open_amended_poll(node), "yes")
+    elif not node.list_statements("ballot"):
+        raise InconclusiveError("it cast no ballot")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from contextlib import suppress
 from typing import Any
@@ -151,6 +152,21 @@ async def unsolicited_response(node: NodeUnderTest) -> None:
     session = await node.open_session()
     await session.send(Wire.ITEMS + 1, 1_000_000, [], [], [])
     await session.expect_close("a response to no request", "unsolicited")
+
+
+@check("9.3.3")
+async def busy_peer(node: NodeUnderTest) -> None:
+    """Does not repeat a request in the first seconds after a BusyMessage."""
+    session = await node.dial_session(await node.take_member())
+    session.is_answering = False
+    await session.greet()
+    await session.authenticate()
+    requests = await wait_for(lambda: session.list_received(Wire.CHANGES, Wire.COMPARE), "a request", "9.4.3")
+    await session.send(Wire.BUSY, requests[0][1], 60_000)
+    expect(await session.is_alive(), "it closed the session after a BusyMessage")
+    sent = session.list_received(*REQUESTS)
+    await asyncio.sleep(3)  # Only time can show that nothing comes.
+    expect(session.list_received(*REQUESTS) == sent, "it sent a request before the retry time")
 
 
 @check("9.3.4")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from copy import copy
 from itertools import pairwise
 
+from tests.conformance.live.buyer import Buyer
 from tests.conformance.live.chain import TELLER_SILENCE_MS, Chain
 from tests.conformance.live.checks import Phase, check
 from tests.conformance.live.coop import APPLICATIONS, GENESIS, ROSTER, Listener
-from tests.conformance.live.expectations import InconclusiveError, expect, wait_for
+from tests.conformance.live.expectations import InconclusiveError, ViolationError, expect, wait_for
 from tests.conformance.live.members import Member, now_ms
 from tests.conformance.live.node import NodeUnderTest
 from tests.conformance.live.session import Wire
@@ -95,6 +97,46 @@ async def update_with_forged_state(node: NodeUnderTest) -> None:
     await _expect_refusal(node, intruder, node.chain.forge_roster(intruder))
 
 
+@check("5.6.6", sellers=True)
+async def former_teller(node: NodeUnderTest) -> None:
+    """Follows a change of tellers, and then refuses a later roster that the former teller has signed."""
+    successor = await node.take_member()
+    forgery = copy(node.chain)
+    node.chain.hand_over(successor)
+    try:
+        newcomer = Member(node.chain.id)
+        node.chain.admit(newcomer)
+        await node.open_session(newcomer)
+        node.chain.add_block()
+        intruder = Member(node.chain.id)
+        forgery.admit(intruder)
+        while forgery.state.slot < node.chain.state.slot:
+            forgery.add_block()
+        await _expect_refusal(node, intruder, forgery)
+    finally:
+        node.chain.hand_over(node.chain.teller)
+        await node.announce_block()
+
+
+@check("5.2.1", sellers=True)
+async def suspension(node: NodeUnderTest) -> None:
+    """Makes no quote while it is suspended, even if the suspension's end has passed on its clock."""
+    buyer = await Buyer.create_reachable(node)
+    await buyer.get_quote()
+    # A block would end a suspension that is due, so this one lasts just beyond the block's time.
+    newcomer = Member(node.chain.id)
+    node.chain.admit(newcomer)
+    node.chain.decree(node.id, suspended_ms=node.chain.state.time_ms + 1)
+    try:
+        await node.open_session(newcomer)
+        answered = len(buyer.list_answers())
+        await buyer.send(buyer.write())
+        answers = await wait_for(lambda: buyer.list_answers()[answered:], "an answer to the buyer", "11.5.1")
+        expect(answers[0]["body"]["event"] != "quote", "it made a quote while it was suspended")
+    finally:
+        await node.replace_member(newcomer)
+
+
 @check("5.6.4", sellers=True)
 async def roster_update(node: NodeUnderTest) -> None:
     """Requests a roster proof when a peer announces a block."""
@@ -137,3 +179,28 @@ async def heartbeats(node: NodeUnderTest) -> None:
 async def never_ready(node: NodeUnderTest) -> None:
     """Has published no `ready`."""
     expect(not node.list_statements("ready"), "it offered to be a teller")
+
+
+@check("7.3.4", phase=Phase.REVIEW, sellers=True)
+async def declined_seat(node: NodeUnderTest) -> None:
+    """Declines a seat under rules version 2."""
+    seats = node.list_statements("seat")
+    if not seats:
+        raise InconclusiveError("it has not signed the recommended `seat`")
+    expect(seats[-1]["declined"] and not seats[-1]["standby"], "its `seat` does not just decline")
+
+
+@check("7.3.5", sellers=True)
+async def reactivation(node: NodeUnderTest) -> None:
+    """Signs `reactivate` with the slot of the block that made it dormant."""
+    node.chain.decree(node.id, status="dormant")
+    try:
+        await node.announce_block()
+        try:
+            statements = await wait_for(lambda: node.list_statements("reactivate"), "`reactivate`")
+        except ViolationError as error:
+            raise InconclusiveError("it does not sign `reactivate` by itself") from error
+        expect(statements[-1]["slot"] == node.chain.state.slot, "its `reactivate` names another slot")
+    finally:
+        node.chain.decree(node.id, status="active")
+        await node.announce_block()

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+from copy import copy
 
 from tests.conformance.live.buyer import Buyer
-from tests.conformance.live.checks import check
+from tests.conformance.live.checks import Phase, check
 from tests.conformance.live.coop import FETCH, MAX_BYTES, MESSAGES
-from tests.conformance.live.expectations import expect, wait_for
+from tests.conformance.live.expectations import InconclusiveError, expect, wait_for
 from tests.conformance.live.members import DAY_MS, corrupt, get_id, now_ms
 from tests.conformance.live.node import NodeUnderTest
 from tests.conformance.reference.encoding import encode_canonical, sha256
@@ -68,10 +69,18 @@ async def large_batch(node: NodeUnderTest) -> None:
 async def forged_receipt(node: NodeUnderTest) -> None:
     """Delivers a message again after a forged receipt."""
     buyer = await Buyer.create_reachable(node)
-    buyer.listener.forges_receipts = True
+    buyer.listener.receipt_signer = buyer.member.with_wrong_key()
     quote = await buyer.get_quote()
-    buyer.listener.forges_receipts = False
+    buyer.listener.receipt_signer = None
     await wait_for(lambda: buyer.count_deliveries(quote["id"]) > 1, "another attempt after a forged receipt")
+
+
+@check("10.4.4", phase=Phase.REVIEW)
+async def fetching(node: NodeUnderTest) -> None:
+    """Fetches a packet from its relay, and acknowledges it there."""
+    if node.chain.teller.id not in (await node.get_contact())["relays"]:
+        raise InconclusiveError("it does not name the teller as a relay")
+    await wait_for(lambda: not node.coop.teller.stored, "the acknowledgment of a stored packet")
 
 
 @check("10.4.5", "10.4.6")
@@ -176,3 +185,15 @@ async def replay_after_equivocation(node: NodeUnderTest) -> None:
     await buyer.wait_for_decision()
     await buyer.post(buyer.seal(contradicting))
     await wait_for(lambda: buyer.count_deliveries(get_id(request)), "the thread's replay")
+
+
+@check("10.7.3")
+async def receipt_of_lost_node(node: NodeUnderTest) -> None:
+    """Delivers a message again after a receipt from before the member's restore."""
+    buyer = await Buyer.create(node)
+    buyer.listener.receipt_signer = copy(buyer.member)
+    buyer.member.epoch += 1
+    await buyer.publish_contact(recover_since_ms=now_ms())
+    quote = await buyer.get_quote()
+    buyer.listener.receipt_signer = None
+    await wait_for(lambda: buyer.count_deliveries(quote["id"]) > 1, "another attempt after an outdated receipt")

@@ -76,3 +76,13 @@ async def superseded_contact(node: NodeUnderTest) -> None:
     await node.coop.publish(old_contact)
     await (await node.get_session()).is_alive()
     await buyer.get_quote()
+
+
+@check("3.4.3")
+async def voided_contact(node: NodeUnderTest) -> None:
+    """Discards a contact that a key change voids, although its epoch is higher than the replacement's."""
+    buyer = await Buyer.create(node)
+    await buyer.publish_contact(epoch=9, encryption_key=derive_public_key(os.urandom(32)))
+    await buyer.change_key()
+    await buyer.publish_contact()
+    await buyer.get_quote()

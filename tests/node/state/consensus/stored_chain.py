@@ -14,7 +14,7 @@ from coopnode.node.state import local_coop_state
 from coopnode.node.state.consensus import state_proofs
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Database, Transaction, open_database
-from coopnode.protocol.encoding import decode
+from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.governance import blocks
 from coopnode.protocol.governance import state_proofs as governance_state_proofs
 from coopnode.protocol.governance.blocks import FinalityCertificate
@@ -34,6 +34,7 @@ class StoredChain(CoopHarness):
     store: Database | None = None
     stored_membership: LocalCoopView | None = None
     rng: Random = field(default_factory=lambda: Random(7))
+    states: list[CoopState] = field(default_factory=list)
 
     def apply_certificate(self, certificate: FinalityCertificate) -> CoopState:
         current = self.stored_membership
@@ -47,6 +48,7 @@ class StoredChain(CoopHarness):
             state_proofs.update_epoch_path(tx, before, current)
 
         self.database.write(save)
+        self.states.append(after)
         return after
 
     def make_certificate(
@@ -69,7 +71,25 @@ class StoredChain(CoopHarness):
         """Verify a state proof for the latest block as an outsider would."""
         proof = governance_state_proofs.verify_state_proof(self.build_proof(), self.coop_id)
         assert (proof.slot, proof.get_policy_entry("fee_bp")) == (self.state.slot, self.state.policy_entries["fee_bp"])
+        for checkpoint in self.states[-4:-1]:
+            self.check_from(checkpoint)
         return proof
+
+    def check_from(self, checkpoint: CoopState) -> None:
+        """Verify a roster proof as a seller node would, which trusts only the tellers of an earlier block."""
+        assert self.stored_membership is not None
+        data = self.database.read(state_proofs.build_roster_proof, self.stored_membership, checkpoint.slot)
+        state_proof, rows, _ = decode(data, MAX_MESSAGE_BYTES)
+        *start, steps = decode(state_proof, MAX_MESSAGE_BYTES)
+        verifier = governance_state_proofs.replay_state_proof(encode([*start, []]), self.coop_id)
+        certificate = blocks.decode_certificate(self.chain[self.states.index(checkpoint) - len(self.states)])
+        verifier.block = next(block for block in certificate.blocks if block.block_id == checkpoint.block_id)
+        verifier.tellers = checkpoint.tellers
+        verifier.teller_epoch = checkpoint.teller_epoch
+        verifier.recorded_identities = {key: entry.identity_id for key, entry in checkpoint.members.items()}
+        for step in governance_state_proofs.parse_steps(steps):
+            verifier.apply_step(step)
+        assert verifier.restore_public_state(rows).block_id == self.state.block_id
 
     @property
     def last_signers(self) -> set[bytes]:

@@ -55,6 +55,7 @@ def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
             )
         chain.check()
     assert chain.state.teller_epoch == 40
+    chain.check_from(chain.states[0])
     assert max_steps <= 20  # one step per new teller and almost none for those who leave
     assert len(chain.build_proof()) < 60_000
 
