@@ -337,7 +337,7 @@ def test_seller_node_is_neither_awaited_nor_recommended_nor_left_alone(net: InMe
 
     coop = context.require_coop()
     unready = coop.state.members[bert.member_id].without_readiness(coop.state.slot)
-    context.ingest.coop = replace(coop, state=coop.state.with_member(unready))
+    context.ingest.coop = msgspec.structs.replace(coop, state=coop.state.with_member(unready))
     assert context.database.read(list_shareable_urls, context) == []
     tellers = context.database.read(liveness_report.build_report, context, []).tellers
     assert tellers is not None
