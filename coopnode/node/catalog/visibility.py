@@ -91,7 +91,7 @@ class CatalogVisibility:
         fingerprints = self._fingerprints.get(member_id)
         if not fingerprints or listing is None:
             return True
-        return fingerprints.isdisjoint(moderation.list_matching_fingerprints(listing["title"], listing.get("gtin", "")))
+        return fingerprints.isdisjoint(moderation.compute_fingerprints(listing["title"], listing.get("gtin", "")))
 
     def shows_encoded(self, member_id: bytes, sku: str, value: bytes | None) -> bool:
         """Like `shows_listing`, for an encoded record. It is decoded only if that can change the answer."""

@@ -6,8 +6,6 @@ copies under another SKU without repeating the offending text. See protocol/spec
 
 from __future__ import annotations
 
-import re
-import unicodedata
 from hashlib import sha256
 from typing import Any, NamedTuple
 
@@ -21,11 +19,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 FINGERPRINT_BYTES = 8
 MAX_REASON_BYTES = 2_000
 FINGERPRINTS = validation.array(validation.binary(FINGERPRINT_BYTES), 1, 2)
-_INVISIBLE = re.compile(
-    r"[\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u202a-\u202e\u2060-\u206f\u3164"
-    r"\ufe00-\ufe0f\ufeff\uffa0\ufff0-\ufff8\U0001bca0-\U0001bca3\U0001d173-\U0001d17a\U000e0000-\U000e0fff]"
-)
-"""Unicode's Default_Ignorable_Code_Point."""
 _MS = validation.integer(1, 2**53)
 _REQUIRED = {"at_ms": _MS, "reason": validation.text(1, MAX_REASON_BYTES, multiline=True)}
 _OPTIONAL = {"ended_ms": _MS, "fingerprints": FINGERPRINTS}
@@ -61,18 +54,8 @@ class HidingRecord(Struct, frozen=True):
 
 def compute_fingerprints(title: str, gtin: str = "") -> tuple[bytes, ...]:
     """Return the fingerprints of a listing's title and, if it has one, of its GTIN."""
-    by_title = _hash_title(title if title.isascii() else unicodedata.normalize("NFKC", _INVISIBLE.sub("", title)))
+    by_title = sha256(f"title {' '.join(title.casefold().split())}".encode()).digest()[:FINGERPRINT_BYTES]
     return (by_title, sha256(f"gtin {gtin.zfill(14)}".encode()).digest()[:FINGERPRINT_BYTES]) if gtin else (by_title,)
-
-
-def list_matching_fingerprints(title: str, gtin: str = "") -> tuple[bytes, ...]:
-    """Return the fingerprints by which a decision covers a listing. Version 0.3 did not normalize the title."""
-    fingerprints = compute_fingerprints(title, gtin)
-    return fingerprints if title.isascii() else tuple(dict.fromkeys([*fingerprints, _hash_title(title)]))
-
-
-def _hash_title(title: str) -> bytes:
-    return sha256(f"title {' '.join(title.casefold().split())}".encode()).digest()[:FINGERPRINT_BYTES]
 
 
 def decode_hiding_record(key: bytes, value: bytes) -> HidingRecord:

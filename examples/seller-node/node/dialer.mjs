@@ -1,6 +1,7 @@
 /** Outgoing channels, and HTTP requests through the tunnel (§6.3). */
 import dns from "node:dns/promises";
 import http from "node:http";
+import https from "node:https";
 import { BlockList } from "node:net";
 import { check } from "../protocol/errors.mjs";
 import { MAX_ROSTER_PROOF_BYTES } from "../protocol/proofs.mjs";
@@ -31,13 +32,29 @@ export class Dialer {
     this.ownUrl = new URL(ownEndpoint);
   }
 
-  /** Open a channel. Only a node whose own address is private dials private addresses (§13). */
-  async connect(endpoint, service) {
-    const url = new URL(`${endpoint.replace(/\/$/, "")}/gossip/v1`);
+  /** Only a node whose own address is private dials private addresses (§13). */
+  async #resolve(endpoint, path) {
+    const url = new URL(endpoint.replace(/\/$/, "") + path);
     const addresses = await resolveHost(url);
     if (addresses.some(isPrivate) && !(await resolveHost(this.ownUrl)).every(isPrivate)) {
       throw new Error(`${url.host} is in a private network`);
     }
+    return { url, addresses };
+  }
+
+  /** Read a node's public API, which is outside the tunnel (§12.1.2). */
+  async getJson(endpoint, path) {
+    const { url, addresses } = await this.#resolve(endpoint, path);
+    const lookup = (host, options, callback) => callback(null, addresses);
+    const options = { lookup, autoSelectFamily: true, signal: AbortSignal.timeout(HTTP_TIMEOUT_MS) };
+    const client = url.protocol === "https:" ? https : http;
+    const response = await new Promise((resolve, reject) => client.get(url, options, resolve).on("error", reject));
+    return JSON.parse(await readResponse(response));
+  }
+
+  /** Open a channel. */
+  async connect(endpoint, service) {
+    const { url, addresses } = await this.#resolve(endpoint, "/gossip/v1");
     const connection = new Connection(await dialWebSocket(url, addresses), this.coopId);
     await connection.dial(service);
     return connection;

@@ -69,7 +69,7 @@ export class Voting {
   /** Show a poll, and the earliest closing time that is reported, so that no liar makes the voter late (§12.1.2). */
   async #announce(poll) {
     showPoll(poll);
-    const ask = async (endpoint) => JSON.parse(await this.dialer.get(endpoint, `/api/v1/proposals/${hex(poll.id)}`));
+    const ask = (endpoint) => this.dialer.getJson(endpoint, `/api/v1/proposals/${hex(poll.id)}`);
     const answers = await Promise.allSettled(this.roster.endpoints().slice(0, CLOSING_TIME_SOURCES).map(ask));
     const closesMs = Math.min(...answers.map(({ value }) => value?.closes_ms).filter(Number.isSafeInteger));
     log(`Poll ${hex(poll.id)} is said to close at ${new Date(closesMs).toJSON() ?? "an unknown time"}`);

@@ -15,6 +15,8 @@ from coopnode.common.errors import NodeError
 from coopnode.node.governance.members.rpc_schemas import CreateInvitation
 from coopnode.node.p2p import join
 from coopnode.node.p2p.join import fetch_chain
+from coopnode.protocol.encoding import decode
+from coopnode.protocol.governance.state_proofs import parse_steps
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from tests.support.network import run_canary, run_cluster
 from tests.support.rpc import rpc
@@ -88,3 +90,12 @@ async def test_endpoint_that_failed_is_not_recommended(tmp_path: Path) -> None:
         invited = await anna.run_operation(rpc(CreateInvitation), endpoints=["http://127.0.0.1:1", anna.node.url])
         newcomer = await cluster.start("bert")
         assert await join.join_coop(newcomer.context, invited["invitation"]) == [anna.node.url]
+
+
+async def test_roster_proof_resumes_at_a_checkpoint(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession(raise_for_status=True) as client:
+        anna, *_ = await cluster.create_coop("anna", "bert", "cora")
+        async with client.get(f"{anna.node.url}{join.ROSTER_PATH}?after=1&resume=true") as response:
+            proof = await response.read()
+        steps = parse_steps(decode(decode(proof, len(proof))[0], len(proof))[3])
+        assert steps[0].certificate.blocks[0].teller_epoch == 0, "the checkpoint's tellers have signed the first step"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from hashlib import sha256
-
 import pytest
 
 from coopnode.protocol.catalog.moderation import (
@@ -11,7 +9,6 @@ from coopnode.protocol.catalog.moderation import (
     ModerationTarget,
     compute_fingerprints,
     decode_hiding_record,
-    list_matching_fingerprints,
 )
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
@@ -48,15 +45,3 @@ def test_record_round_trips(target: ModerationTarget, ended_ms: int) -> None:
 def test_invalid_record_is_rejected(key: bytes, reason: str, expected: RejectionReason) -> None:
     with raises_rejection(expected):
         decode_hiding_record(key, encode({"at_ms": 5, "reason": reason}))
-
-
-@pytest.mark.parametrize(
-    "copy", ["Ca\u200bfé", "Ca\u00adfé\ufe0f", "Cafe\u0301", "\uff23afé \u3164", "Cafe\u2060\u0301"]
-)
-def test_copy_that_looks_the_same_is_covered(copy: str) -> None:
-    assert compute_fingerprints("Café")[0] in list_matching_fingerprints(copy)
-    assert compute_fingerprints(copy)[0] in list_matching_fingerprints("Café")
-
-
-def test_decision_of_version_0_3_still_covers_copies() -> None:
-    assert sha256("title tiles, 1 m²".encode()).digest()[:8] in list_matching_fingerprints("Tiles, 1 m²")

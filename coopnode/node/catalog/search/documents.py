@@ -28,7 +28,7 @@ from coopnode.node.catalog.categories.classifier import (
 from coopnode.node.catalog.categories.tree import CategoryPath
 from coopnode.node.catalog.search import ranking, title_terms, tokenizer
 from coopnode.node.catalog.search.measures import parse_measure
-from coopnode.protocol.catalog.moderation import list_matching_fingerprints
+from coopnode.protocol.catalog.moderation import compute_fingerprints
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
@@ -155,7 +155,7 @@ def build_documents(
         entries, _pair_digests(rows, [entry[1] for entry in entries], mappings), strict=True
     ):
         document.digest, document.text_digest = digests
-        for fingerprint in list_matching_fingerprints(listing.title, listing.gtin):
+        for fingerprint in compute_fingerprints(listing.title, listing.gtin):
             document.terms += " #" + fingerprint.hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
     _add_titles(entries, mappings)

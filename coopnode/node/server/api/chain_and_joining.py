@@ -88,7 +88,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         coop = await node.write(lambda _: node.context.require_coop())  # without uncommitted blocks
         if coop.state.slot <= query.after:
             return web.Response(body=b"", content_type=MSGPACK)
-        checkpoint_slot = query.after if query.resume else 0
+        checkpoint_slot = query.after if query.resume == "true" else 0
         cached_coop, cached_slot, proof = cached_proof
         if cached_coop is not coop or cached_slot != checkpoint_slot:
             proof = await node.read(build_roster_proof, coop, checkpoint_slot)

@@ -102,7 +102,9 @@ class BlockListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
 class RosterRequest(BlockListRequest, frozen=True, kw_only=True):
     """Query parameters for a roster proof."""
 
-    resume: Annotated[bool, Meta(description="Start the proof at the block `after`, not at the genesis.")] = False
+    resume: Annotated[
+        Literal["true", "false"], Meta(description="Start the proof at the block `after`, not at the genesis.")
+    ] = "false"
 
 
 class BallotListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
