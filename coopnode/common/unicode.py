@@ -6,6 +6,11 @@ import re
 import unicodedata
 from typing import Literal
 
+_INVISIBLE = re.compile(
+    r"[\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u202a-\u202e\u2060-\u206f\u3164"
+    r"\ufe00-\ufe0f\ufeff\uffa0\ufff0-\ufff8\U0001bca0-\U0001bca3\U0001d173-\U0001d17a\U000e0000-\U000e0fff]"
+)
+"""Unicode's Default_Ignorable_Code_Point."""
 _MAX_UNCHECKED_CHARS = 500
 _MARK = r"(?:[^\w\x00-\u02ff]|[\uff9e\uff9f])"
 """Matches every character that decomposes into combining marks only, and some symbols."""
@@ -20,3 +25,8 @@ def normalize_unicode(form: Literal["NFC", "NFD", "NFKC", "NFKD"], text: str) ->
     if len(text) > _MAX_UNCHECKED_CHARS:
         text = _LONG_MARK_RUN.sub(r"\1", text)
     return unicodedata.normalize(form, text)
+
+
+def normalize_visible(text: str) -> str:
+    """Return a text in NFKC and without invisible characters, so that other encodings of it compare equal."""
+    return text if text.isascii() else normalize_unicode("NFKC", _INVISIBLE.sub("", text))

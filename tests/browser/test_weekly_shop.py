@@ -112,7 +112,9 @@ async def test_shop_page_counts_variants_as_its_results_do(page: Page, site: str
 
 
 async def test_helmet_is_found_in_french_and_keeps_its_quantity_in_another_color(page: Page, site: str) -> None:
-    await page.goto(f"{site}/search?q=casque")
+    await page.goto(site)
+    await page.locator("input[name=q]").first.fill("casque")
+    await page.keyboard.press("Enter")
     await page.get_by_role("link", name="Helmet Rondo").first.click()
     await page.fill("#quantity", "2")
     async with page.expect_navigation():

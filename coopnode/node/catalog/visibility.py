@@ -18,6 +18,7 @@ from hashlib import sha256
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
+from coopnode.common.unicode import normalize_visible
 from coopnode.node.catalog.absences import SellerAbsence, load_absences
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -91,7 +92,9 @@ class CatalogVisibility:
         fingerprints = self._fingerprints.get(member_id)
         if not fingerprints or listing is None:
             return True
-        return fingerprints.isdisjoint(moderation.compute_fingerprints(listing["title"], listing.get("gtin", "")))
+        titles = {normalize_visible(listing["title"]), listing["title"]}  # Version 0.3's decisions name the latter.
+        gtin = listing.get("gtin", "")
+        return all(fingerprints.isdisjoint(moderation.compute_fingerprints(title, gtin)) for title in titles)
 
     def shows_encoded(self, member_id: bytes, sku: str, value: bytes | None) -> bool:
         """Like `shows_listing`, for an encoded record. It is decoded only if that can change the answer."""

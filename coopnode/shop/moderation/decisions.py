@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
+from coopnode.common.unicode import normalize_visible
 from coopnode.node.catalog import member_names, visibility
 from coopnode.node.catalog.queries import CatalogReader, parse_sku
 from coopnode.node.governance import proposal_checks, service
@@ -123,12 +124,14 @@ def _resolve_target(
     if not sku:
         return ModerationTarget(member_id)
     if listing := _load_listing(tx, member_id, sku):
-        return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
+        return ModerationTarget(
+            member_id, sku, compute_fingerprints(normalize_visible(listing["title"]), listing.get("gtin", ""))
+        )
     if titles := [row.title for row in tx.table(ListingReportTable).list_open(member_id) if row.sku == sku]:
-        return ModerationTarget(member_id, sku, compute_fingerprints(titles[-1]))
+        return ModerationTarget(member_id, sku, compute_fingerprints(normalize_visible(titles[-1])))
     catalog = CatalogReader(tx, context)
     if (member_id in catalog.external_sellers or catalog.is_remote(member_id)) and parse_sku(sku.encode()) is not None:
-        return ModerationTarget(member_id, sku, compute_fingerprints(title) if title else ())
+        return ModerationTarget(member_id, sku, compute_fingerprints(normalize_visible(title)) if title else ())
     raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
 
 

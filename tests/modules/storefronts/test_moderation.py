@@ -64,7 +64,7 @@ def stock_all_pages(net: InMemoryCoop) -> None:
 
 
 def evade(net: InMemoryCoop) -> None:
-    """Rewrite the listing, and copy it under other SKUs: once with its title and once with its GTIN."""
+    """Rewrite the listing, and copy it under other SKUs: with its title, its GTIN, and a disguised title."""
     without_gtin = {name: value for name, value in KNIFE.items() if name != "gtin"}
     publish(
         net,
@@ -72,6 +72,7 @@ def evade(net: InMemoryCoop) -> None:
         ("listing", b"K-1", without_gtin | {"title": f"Blade {LISTING_MARKER}"}),
         ("listing", b"K-2", without_gtin | {"title": f"KNIFE  {LISTING_MARKER}"}),
         ("listing", b"K-3", KNIFE | {"title": f"Cutter {LISTING_MARKER}"}),
+        ("listing", b"K-4", without_gtin | {"title": f"\uff2bn\u200bi\u00adfe\ufe0f {LISTING_MARKER}"}),
     )
 
 

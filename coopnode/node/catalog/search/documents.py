@@ -16,6 +16,7 @@ from hashlib import sha256
 
 import msgspec
 
+from coopnode.common.unicode import normalize_visible
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import product_identity, unit_prices
 from coopnode.node.catalog.categories.classifier import (
@@ -157,6 +158,8 @@ def build_documents(
         document.digest, document.text_digest = digests
         for fingerprint in compute_fingerprints(listing.title, listing.gtin):
             document.terms += " #" + fingerprint.hex()
+        if (visible_title := normalize_visible(listing.title)) != listing.title:
+            document.terms += " #" + compute_fingerprints(visible_title)[0].hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
     _add_titles(entries, mappings)
     for add in (_add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
