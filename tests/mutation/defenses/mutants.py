@@ -399,7 +399,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/modules/goal_rooms/views.py",
         (
-            "steps_left -= steps",
+            "steps_left -= used",
             "pass",
             "modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
