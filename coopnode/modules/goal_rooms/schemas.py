@@ -198,6 +198,7 @@ class OfferLineSchema(ApiResponse, frozen=True, kw_only=True):
     title: str
     quantity: DecimalText
     total: PriceSchema
+    weight_tolerance_bp: Annotated[int, describe_field("By how much the billed weight may exceed the quantity.")]
 
 
 class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):

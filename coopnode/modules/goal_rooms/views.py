@@ -349,6 +349,7 @@ class _RoomSerializer:
                         title=line.quoted["title"],
                         quantity=str(line.quoted["quantity"]),
                         total=PriceSchema.from_minor(line.due_minor, currency),
+                        weight_tolerance_bp=line.quoted.get("weight_tolerance_bp", 0),
                     )
                     for line in total.lines
                 ),

@@ -322,7 +322,11 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
         and cost.goods_minor + cost.shipping_minor
         <= ceil(cost.pieces * product.max_piece_price_minor) + bool(cost.pieces % 1)
     ]
-    are_terms_kept = order.currency == group_buy.currency and order.quote.get("legal") == order.request.get("legal")
+    are_terms_kept = (
+        order.currency == group_buy.currency
+        and order.quote.get("legal") == order.request.get("legal")
+        and not buyer_automation.list_changed_goods(order, authorization)
+    )
     if items and are_terms_kept and quote_matches_request(order.quote, {"items": items}):
         with suppress(InvalidInputError):  # no usable payment or shipping method
             buyer_automation.place_order(mailbox, thread_id, order, method_index)

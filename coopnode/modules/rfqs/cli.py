@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from coopnode.common.money import format_tax_rate
 from coopnode.modules.goal_rooms.schemas import RoomResponse
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.schemas import RfqSchema
@@ -123,6 +124,8 @@ def _print_quotes(result: schemas.RfqQuoteList) -> None:
 
 def _format_item(item: schemas.OfferedItem) -> str:
     text = f"{item.quantity} x {item.sku}: {item.net_amount.text} net"
+    if item.weight_tolerance_bp:
+        text += f" (up to {format_tax_rate(item.weight_tolerance_bp)}% more by final weight)"
     if item.covered_percent is None:
         return f"{text} (may be less than requested)"
     return text if item.covered_percent == 100 else f"{text} ({item.covered_percent}% of the quantity)"

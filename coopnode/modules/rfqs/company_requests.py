@@ -23,7 +23,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
-from coopnode.shop.orders import loading
+from coopnode.shop.orders import loading, seen_goods
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -79,7 +79,10 @@ def accept_quote(
         raise NotFoundError("Order not found.")
     items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
     limit = PriceLimit(
-        compute_quote_total(quote, 0).total_minor, quote["currency"], quote["shipping_methods"][0]["name"]
+        compute_quote_total(quote, 0).total_minor,
+        quote["currency"],
+        quote["shipping_methods"][0]["name"],
+        seen_lines=seen_goods.from_lines(quote["lines"]),
     )
     request = PurchaseRequest(
         (SellerOrderDraft(bytes.fromhex(answer.member), tuple(items.items()), limit, offer_id=quote["offer"]),),

@@ -34,6 +34,8 @@ class OfferedItem(Struct):
     """How much of the requested amount it is; None if it may be less, and the product does not state its size."""
     comparable_amount: PriceSchema | None = None
     """If it is more or less than requested, what the requested amount would cost at this net price."""
+    weight_tolerance_bp: int = 0
+    """By how much the seller may raise the quantity, and with it the amount, after the order."""
 
 
 class RfqQuote(Struct):

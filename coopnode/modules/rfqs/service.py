@@ -190,6 +190,9 @@ def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem
             PriceSchema.from_minor(net_minor, currency),
         )
         item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices)
+        item.weight_tolerance_bp = max(
+            other.get("weight_tolerance_bp", 0) for other in quote["lines"] if other["sku"] == sku
+        )
         needed = comparison.compute_needed_quantity(requested[position], line.quoted)
         share = Fraction(line.quantity) / needed.quantity if needed.quantity else Fraction(1)
         if needed.is_certain and share != 1:

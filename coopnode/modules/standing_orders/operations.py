@@ -260,7 +260,11 @@ def _build(
         if not drafts:  # it awaits approval
             fields = requested.request_fields
             drafts = [
-                dataclasses.replace(draft, offer_id=None, price_limit=draft.price_limit or PriceLimit(0, ""))
+                dataclasses.replace(
+                    draft,
+                    offer_id=None,
+                    price_limit=dataclasses.replace(draft.price_limit or PriceLimit(0, ""), seen_lines=()),
+                )
                 for draft in requested.drafts
             ]
     if all(draft.stops for draft in drafts):

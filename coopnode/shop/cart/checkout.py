@@ -21,7 +21,7 @@ from msgspec.structs import asdict
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message, _
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -44,7 +44,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading
+from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading, seen_goods
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
@@ -109,7 +109,7 @@ class SellerOrderDraft:
         method = PICKUP_METHOD_NAME if offer.delivery is None else DELIVERY_METHOD_NAME
         method = NO_SHIPPING_METHOD_NAME if offer.is_intangible else method
         payment, days = (offer.payment["kind"], offer.payment.get("due_days", 0)) if offer.payment else ("", 0)
-        limit = PriceLimit(max_total_minor, offer.currency, method, None, days)
+        limit = PriceLimit(max_total_minor, offer.currency, method, None, days, seen_goods.from_lines(offer.lines))
         return cls(seller, offer.items, limit, payment_method=payment, offer_id=bytes.fromhex(offer.id))
 
 
@@ -122,6 +122,8 @@ class CheckoutOrderView(OrderView, kw_only=True):
     """Whether this is a pickup route (delivery from several sellers) that is ordered once all of them respond."""
     has_limit_lapsed: bool
     """Whether the quote keeps the price limit, but came too late to be ordered automatically."""
+    changed_goods: list[Message]
+    """How the quote's goods differ from those that the buyer saw."""
     has_new_legal_texts: bool
     """Whether the quote names other legal texts than the buyer was shown."""
 
@@ -322,6 +324,7 @@ def build_checkout_views(
                 max_total=None
                 if limit is None
                 else order_views.build_optional_price(limit.max_total_minor, limit.currency),
+                changed_goods=buyer_automation.list_changed_goods(order, limit),
                 has_new_legal_texts=(order.quote or {}).get("legal") != (order.request or {}).get("legal"),
                 is_waiting_for_stops=is_waiting_for_stops and not has_lapsed,
                 has_limit_lapsed=has_lapsed,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, cast
 
 import msgspec
@@ -32,7 +32,7 @@ from coopnode.protocol.orders.models import OrderState, compute_quote_total, quo
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
-from coopnode.shop.orders import catalog_versions, customers, sending
+from coopnode.shop.orders import catalog_versions, customers, seen_goods, sending
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.schemas import PostalAddress
@@ -63,6 +63,8 @@ class PriceLimit:
     collector_id: bytes | None = None
     """The member that collects the goods on a pickup route, if any."""
     min_payment_days: int = 0
+    seen_lines: tuple[QuoteLine, ...] = ()
+    """The goods of the offer or quote that the buyer saw; empty if they chose from the catalog."""
 
 
 def request_quote(
@@ -148,7 +150,9 @@ def request_quote(
         home_id = mailbox.context.member_id
         coop_id = mailbox.context.require_coop().origin_id
         body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
-    save_authorization(mailbox.tx, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
+    limit = price_limit or PriceLimit(-1, "")
+    limit = replace(limit, seen_lines=limit.seen_lines or _load_seen_lines(terms, body))
+    save_authorization(mailbox.tx, thread_id, checkout_id, private, limit, payment_method)
     if earlier:
         mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
         return thread_id
@@ -161,6 +165,16 @@ def request_quote(
         private=_select_early_details(body, private),
     )
     return thread_id
+
+
+def _load_seen_lines(seller: SellerTerms, request: Mapping[str, Any]) -> tuple[QuoteLine, ...]:
+    """Return the requested goods as this node shows them, if they are from another member's catalog."""
+    skus = [sku for sku, _quantity in request["items"]]
+    if "stops" in request:  # A route has no listing, and is never billed by final weight.
+        return tuple(QuoteLine(sku=sku) for sku in skus)
+    if seller.is_own or {GROUP_BUY, "offer", "rfq"} & request.keys():
+        return ()
+    return seen_goods.from_catalog(seller, skus)
 
 
 def _select_early_details(request: Mapping[str, object], private: Mapping[str, Any]) -> dict[str, Any] | None:
@@ -212,6 +226,7 @@ def save_authorization(
         price_limit.collector_id,
         payment_method,
         price_limit.min_payment_days,
+        json.dumps(price_limit.seen_lines),
     )
     tx.table(OrderTable).save_price_limit(authorization)
     return authorization
@@ -280,9 +295,9 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
             for event in iter_events(order, OrderEventKind.REQUEST_QUOTE)
         )
         return 0 if is_authorized else None
-    if order.quote.get("unavailable") or not _has_wanted_goods(order, order.quote, order.request):
+    if order.quote.get("unavailable") or not _has_wanted_quantities(order.quote, order.request, authorization):
         return None
-    if order.quote.get("legal") != order.request.get("legal"):
+    if list_changed_goods(order, authorization) or order.quote.get("legal") != order.request.get("legal"):
         return None
     method_index = find_shipping_method(
         order, authorization.shipping_method, can_ship=_has_shipping_address(authorization)
@@ -299,19 +314,21 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     return method_index if is_within_limit and days >= authorization.min_payment_days else None
 
 
-def _has_wanted_goods(order: OrderState, quote: QuoteBody, request: RequestBody) -> bool:
-    if "rfq" not in request:
-        return quote_matches_request(quote, request)
-    # Its items are placeholders. The buyer wants what they saw before `order_to_address`.
-    return any(
-        event.message.message_id == dict(request).get("seen_quote")
-        and _list_goods(cast("QuoteBody", event.body)) == _list_goods(quote)
-        for event in iter_events(order, OrderEventKind.QUOTE)
-    )
+def list_changed_goods(order: OrderState, authorization: PriceLimitRow | None) -> list[Message]:
+    """Return how the goods in an open quote differ from those that the buyer saw."""
+    if authorization is None or order.status is not OrderStatus.QUOTED or order.quote is None:
+        return []
+    return seen_goods.list_changes(order.quote, _decode_seen_lines(authorization))
 
 
-def _list_goods(quote: QuoteBody) -> list[QuoteLine]:
-    return [select_fields(line, "sku", "title", "quantity", "unit", "pack_milli") for line in quote["lines"]]
+def _has_wanted_quantities(quote: QuoteBody, request: RequestBody, authorization: PriceLimitRow) -> bool:
+    if "rfq" in request:  # Its items are placeholders. The buyer wants what they saw before `order_to_address`.
+        request = {"items": [[line["sku"], line["quantity"]] for line in _decode_seen_lines(authorization)]}
+    return quote_matches_request(quote, request)
+
+
+def _decode_seen_lines(authorization: PriceLimitRow) -> list[QuoteLine]:
+    return cast("list[QuoteLine]", json.loads(authorization.seen_lines or "[]"))
 
 
 def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:
@@ -407,7 +424,13 @@ def order_to_address(
     choice = _choose_payment_method(quote, placement, authorization)
     payment = quote["payment_methods"][choice["payment_method"]] if choice else None
     days = payment.get("due_days", 0) if payment else 0
-    limit = PriceLimit(total_minor, order.currency, quote["shipping_methods"][index]["name"], min_payment_days=days)
+    limit = PriceLimit(
+        total_minor,
+        order.currency,
+        quote["shipping_methods"][index]["name"],
+        min_payment_days=days,
+        seen_lines=seen_goods.from_lines(quote["lines"]),
+    )
     save_authorization(mailbox.tx, thread_id, authorization.cart_id, private, limit, payment["name"] if payment else "")
     seller = SellerTerms(mailbox.tx, mailbox.context, messages.get_party_member_id(order.seller))
     body: dict[str, Any] = {
@@ -415,7 +438,6 @@ def order_to_address(
         **customers.build_tax_destination(seller, customer.shipping_address, is_pickup=False),
         **select_fields(placement, "purchase_order_number"),
         "requires_shipping": True,
-        "seen_quote": order.quote_id,
     }
     if day := delivery_days.choose_date(order, index, placement.get("delivery_date", "")):
         body["delivery_date"] = day

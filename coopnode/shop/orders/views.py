@@ -200,6 +200,7 @@ def _iter_warnings(
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
     elif order.status is transitions.QUOTED and (limit := mailbox.tx.table(OrderTable).get_price_limit(thread_id)):
+        yield from buyer_automation.list_changed_goods(order, limit)
         if buyer_automation.has_limit_lapsed(order, limit, mailbox.context.env.now_ms()):
             yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
         elif problem := buyer_automation.find_payment_problem(order, limit):

@@ -11,9 +11,10 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.orders.bodies import QuoteBody, QuoteLine
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import offers
+from coopnode.shop.orders import offers, quotes, seen_goods
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
@@ -91,3 +92,39 @@ def test_invalid_offers(shop: OrderEnvironment) -> None:
     for items, terms, message in cases:
         with pytest.raises(InvalidInputError, match=message):
             make_offer(shop, items, **terms)
+
+
+@pytest.mark.parametrize(
+    ("change", "warning"),
+    [
+        ({"title": "Dust"}, "but the seller offers"),
+        ({"pack_milli": 7}, "another size"),
+        ({"unit": "LTR"}, "another size"),
+        ({"weight_tolerance_bp": 10_000}, "by final weight"),
+    ],
+)
+def test_other_goods_than_offered_or_listed_wait_for_the_buyer(
+    shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, change: QuoteLine, warning: str
+) -> None:
+    offer = make_offer(shop)
+    to_body = quotes.QuoteDraft.to_body
+
+    def swap_goods(draft: quotes.QuoteDraft, *args: Any, **kwargs: Any) -> QuoteBody:
+        return to_body(draft, *args, **kwargs) | {"lines": [line | change for line in draft.lines]}
+
+    monkeypatch.setattr(quotes.QuoteDraft, "to_body", swap_goods)
+    listed = shop.buy(("flour", 1), price_limit={"max_total_minor": 10_000, "currency": "EUR"})
+    for order in (listed, accept(shop, offer, "token")["id"]):
+        view = shop.view_order("bert", order)
+        assert view["status"] == "quoted"
+        assert warning in str(view["warnings"])
+
+
+def test_only_a_quote_from_the_catalog_may_leave_out_the_details() -> None:
+    line: QuoteLine = {"sku": "rye", "title": "Rye"}
+    seen: list[QuoteLine] = [line | {"unit": "KGM", "pack_milli": 25_000, "weight_tolerance_bp": 500}]
+    assert not seen_goods.list_changes({"lines": [line]}, seen)
+    assert not seen_goods.list_changes({"lines": seen}, [])  # requested before an upgrade
+    assert seen_goods.list_changes({"lines": [line], "offer": b"id"}, seen)
+    assert seen_goods.list_changes({"lines": [line | {"unit": "KGM"}]}, seen)
+    assert seen_goods.list_changes({"lines": [line | {"deposit": True, "weight_tolerance_bp": 1}]}, seen)

@@ -216,6 +216,8 @@ class PriceLimitRow(Struct, frozen=True):
     payment_method: str = ""
     """Name or kind of the payment method; empty for the seller's first."""
     min_payment_days: int = 0
+    seen_lines: str = ""
+    """The goods as the buyer saw them, as JSON; empty for a request from an earlier release."""
 
 
 @StoredIn("deferred_orders", key="thread", renamed={"thread_id": "thread"})
