@@ -149,3 +149,10 @@ async def test_brand_page_shows_the_standard_and_only_licensed_products(coop: In
         words = ("Local grain", "Loaf", "Secret", "Knife", "Imitation")
         assert [word for word in words if word in text] == ["Local grain", "Loaf"]
         assert (await node.get("/brands/none")).status == 404
+
+
+def test_recreated_brand_has_no_licenses(coop: InMemoryCoop) -> None:
+    grant_license(coop)
+    coop.run_operation("anna", rpc(RemoveBrand), brand="Valley Bread")
+    coop.run_operation("anna", rpc(SetBrand), name="Valley Bread")
+    assert get_logo_visibility(coop) == [False] * 3

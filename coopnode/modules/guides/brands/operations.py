@@ -154,6 +154,7 @@ def set_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.SetBra
     existing = load_brands(tx, context).get(key)
     if existing is None:
         context.check_name(tx, request.name)
+        _revoke_earlier_licenses(tx, context, key)
     fields = {} if existing is None else dict(existing.fields)
     updates = {
         "name": " ".join(request.name.split()),
@@ -211,6 +212,14 @@ def _require_steward(tx: Transaction, context: NodeContext) -> None:
         raise NodeError(
             "Only a steward can manage the co-op's brands. To elect one: `coopnode vote propose --elect steward`."
         )
+
+
+def _revoke_earlier_licenses(tx: Transaction, context: NodeContext, key: str) -> None:
+    """Revoke the licenses of a removed brand, which would otherwise apply to a new one of the same name."""
+    for subject, versions in office_records.load_office_records(tx, context, STEWARD, (BRAND_LICENSE,)).items():
+        if subject.startswith(f"{key}/") and not versions[0].fields.get("withdrawn"):
+            rows = [(BRAND_LICENSE, subject, {"withdrawn": True})]
+            office_records.publish_office_records(tx, context, rows, versions[0].at_ms)
 
 
 def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
