@@ -19,6 +19,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.quick
 
@@ -103,7 +104,7 @@ def test_invalid_offers(shop: OrderEnvironment) -> None:
         ({"weight_tolerance_bp": 10_000}, "by final weight"),
     ],
 )
-def test_other_goods_than_offered_or_listed_wait_for_the_buyer(
+async def test_other_goods_than_offered_or_listed_wait_for_the_buyer(
     shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, change: QuoteLine, warning: str
 ) -> None:
     offer = make_offer(shop)
@@ -114,10 +115,12 @@ def test_other_goods_than_offered_or_listed_wait_for_the_buyer(
 
     monkeypatch.setattr(quotes.QuoteDraft, "to_body", swap_goods)
     listed = shop.buy(("flour", 1), price_limit={"max_total_minor": 10_000, "currency": "EUR"})
-    for order in (listed, accept(shop, offer, "token")["id"]):
-        view = shop.view_order("bert", order)
-        assert view["status"] == "quoted"
-        assert warning in str(view["warnings"])
+    assert shop.view_order("anna", listed)["status"] == "quoted"
+    assert warning in str(shop.view_order("bert", listed)["warnings"])
+    token = "t" * 28
+    assert accept(shop, offer, token, seat=1)["status"] == "quoted"
+    async with serve_member(shop.net, "bert") as node:
+        assert warning in (await node.get(f"/order/{token}")).text
 
 
 def test_only_a_quote_from_the_catalog_may_leave_out_the_details() -> None:
