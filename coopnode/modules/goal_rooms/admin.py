@@ -11,6 +11,7 @@ from contextlib import suppress
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas
 from coopnode.modules.goal_rooms import guests as room_guests
@@ -35,6 +36,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         form = form or request.query
         room, _, seat = request.query.get("link", "").partition("-")
         shown_guest = await _show_link(admin, request, room, seat)
+        can_subscribe = admin.can(request, Permission.PURCHASING_WRITE)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, rpc_schemas.ListRoomGuests()).guests
@@ -43,7 +45,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "submitted": form,
                 "selected_ids": forms.parse_invitees(form),
                 "member_choices": forms.list_member_choices(catalog, node.context.member_id.hex()),
-                "calendar_path": calendar.get_calendar_path(tx, node.context),
+                "calendar_path": calendar.get_calendar_path(tx, node.context) if can_subscribe else "",
                 "can_send_email": bool(node.context.config.smtp_server),
                 "guests": guests,
                 "shown_guest": shown_guest,
@@ -134,5 +136,7 @@ async def _show_link(admin: AdminAuth, request: web.Request, room: str, seat: st
     """Return the private link of the guest in a *seat*, or None if there is no such guest."""
     if seat in forms.GUEST_SEATS:
         with suppress(NotFoundError):
-            return await admin.execute(request, rpc_schemas.ShowGuestLink(room, int(seat)))
+            return await admin.execute(
+                request, rpc_schemas.ShowGuestLink(room, int(seat), admin.get_user(request).username)
+            )
     return None

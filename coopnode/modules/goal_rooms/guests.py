@@ -22,6 +22,8 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
 from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.users.users import require_user
 
 MAX_LISTED_GUESTS = 200
 """Guests of the most recently changed rooms are listed first."""
@@ -63,6 +65,9 @@ def show_guest_link(tx: Transaction, context: NodeContext, request: schemas.Show
     if len(guests) != 1:
         raise NotFoundError("Room not found. See `coopnode room list`.")
     [guest] = guests
+    if request.user and (row := tx.table(GoalRoomTable).get_guest_by_seat(bytes.fromhex(guest.room), guest.seat)):
+        users = {*row.shown_to.split(), require_user(tx, request.user).username}
+        tx.table(GoalRoomTable).save_guest(replace(row, shown_to=" ".join(sorted(users))))
     token = seats.load_guest_token(tx, context, bytes.fromhex(guest.room), guest.seat)
     return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
@@ -70,11 +75,23 @@ def show_guest_link(tx: Transaction, context: NodeContext, request: schemas.Show
 def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.ResetGuestLink) -> schemas.GuestLink:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     guest = _find_guest(tx, context, request.room, request.guest)
-    room_id = bytes.fromhex(guest.room)
-    token = seats.issue_guest_token(tx, context, room_id, guest.seat, guest.email)
-    if guest.email:
-        notifications.queue_notifications(tx, context, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
+    token = _replace_link(tx, context, bytes.fromhex(guest.room), guest.seat, guest.email)
     return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
+
+
+def revoke_shown_links(tx: Transaction, context: NodeContext, username: str) -> None:
+    """Replace the links that a user was shown. An address that they could have entered does not get the new one."""
+    for guest in tx.table(GoalRoomTable).list_guests_shown_to(username):
+        if guest.is_email_from_link:
+            tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(guest.room_id, guest.seat))
+        _replace_link(tx, context, guest.room_id, guest.seat, "" if guest.is_email_from_link else guest.email)
+
+
+def _replace_link(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
+    token = seats.issue_guest_token(tx, context, room_id, seat, email)
+    if email:
+        notifications.queue_notifications(tx, context, room_id, seat, [notifications.RoomNotificationKind.LINK])
+    return token
 
 
 def erase_room_guest(tx: Transaction, context: NodeContext, request: schemas.EraseRoomGuest) -> ErasedGuestData:
@@ -101,7 +118,7 @@ def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, 
         raise InvalidInputError("Your email address has already been set.")
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
-    tx.table(GoalRoomTable).save_guest(replace(guest, email=parse_email(email)))
+    tx.table(GoalRoomTable).save_guest(replace(guest, email=parse_email(email), is_email_from_link=True))
     request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email))
 
 

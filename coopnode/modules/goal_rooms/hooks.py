@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as state_hooks
@@ -44,3 +45,13 @@ def advance_order(tx: Transaction, local: order_hooks.LocalOrder) -> bool:
 
         post_order_updates(local.mailbox)
     return False
+
+
+@state_hooks.revoke_user_secrets.implement
+def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lost: frozenset[Permission]) -> None:
+    """Revoke the calendar's link, which release 0.3 also showed to readers, and the guests' links that were shown."""
+    if lost & {Permission.PURCHASING_READ, Permission.PURCHASING_WRITE}:
+        from coopnode.modules.goal_rooms import calendar, guests  # Every order loads this file.
+
+        tx.meta.set(calendar.CALENDAR_TOKEN_KEY, None)
+        guests.revoke_shown_links(tx, context, username)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import re
 from dataclasses import replace
+from hashlib import sha256
 from itertools import count
 from typing import Any
 
@@ -22,7 +23,7 @@ from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor, edit_item
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.steps import VOID_STATUSES, is_taken
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import derive_secret
@@ -126,7 +127,7 @@ def _get_destination(tx: Transaction, context: NodeContext, room: GoalRoom) -> R
 
 
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
-    """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details.
+    """Order an offer as the buyer, if it is as they saw it. A guest enters their contact details.
 
     If this node sends email, a guest gets a link instead, and orders with the `confirmation` in it.
     """
@@ -148,23 +149,19 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         return []  # A double submission.
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
-    seen = get_text(form, "total")
     total_minor = estimate_total(tx, context, room, item, offer).total_minor
     total = (total_minor, offer.currency)
-    if seen != format_minor(*total) and parse_money(seen) != total:  # Its author can edit an offer.
-        raise InvalidInputError(
-            "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
-        )
-    if "terms" in form and get_text(form, "terms") != describe_payment(offer):
-        raise InvalidInputError("The payment terms have changed. Review the offer and accept it again.")
+    _require_as_seen(form, item, offer, total)
     customer = _parse_customer(actor, form, offer, guest.email if guest else "")
     if guest is not None and context.config.smtp_server and not code:
         fields = {name: get_line(form, name) for name in ("name", *ADDRESS_FIELDS)}
         fields |= {"key": item.key.hex(), "total": format_minor(*total), "email": customer["email"]}
+        fields["fingerprint"] = compute_fingerprint(item)
         confirmations.request_confirmation(tx, context, guest, fields)
         return []
     draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer, total_minor)
-    draft = replace(draft, thread_subject=repeatable.thread_subject)
+    note = _describe_origin(actor, guest, is_confirmed=bool(code))
+    draft = replace(draft, thread_subject=repeatable.thread_subject, note=note)
     drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
     token = repeatable.access_token
     checkout.check_out(
@@ -179,6 +176,37 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     )
     notifications.save_access_token(tx, context, checkout.hash_access_token(token), token)
     return []
+
+
+def compute_fingerprint(item: RoomItem) -> str:
+    """Return a hash of everything that an offer says, and of who says it."""
+    return sha256(msgspec.msgpack.encode([item.author, item.get("quote"), item.get("text", "")])).hexdigest()[:32]
+
+
+def _require_as_seen(form: ActionInput, item: RoomItem, offer: SellerOffer, total: tuple[int, str]) -> None:
+    seen = get_text(form, "total")
+    if seen != format_minor(*total) and parse_money(seen) != total:  # The tax rates are not part of the offer.
+        raise InvalidInputError(
+            "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
+        )
+    if fingerprint := get_text(form, "fingerprint"):
+        is_as_seen = fingerprint == compute_fingerprint(item)
+    else:  # Clients of release 0.3 send none. An honest seller revises an offer under a new key.
+        has_terms = "terms" not in form or get_text(form, "terms") == describe_payment(offer)
+        is_as_seen = has_terms and item.edited_fields.isdisjoint(("quote", "text"))
+    if not is_as_seen:
+        raise InvalidInputError("The offer's terms have changed. Review it in the room and accept it there.")
+
+
+def _describe_origin(actor: RoomActor, guest: RoomGuestRow | None, *, is_confirmed: bool) -> str:
+    """Return the note for an order that the host's staff could have placed, or else ""."""
+    if guest is None or (is_confirmed and guest.email and not guest.is_email_from_link):
+        return ""
+    context = actor.mailbox.context
+    return _(
+        "Ordered through a room link that the staff of {name} can also use. Not confirmed through a known address.",
+        name=context.get_trading_names(actor.mailbox.tx).get_name(context.member_id),
+    )
 
 
 def _parse_customer(actor: RoomActor, form: ActionInput, offer: SellerOffer, known_email: str) -> dict[str, Any]:

@@ -243,7 +243,8 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "answer_commitment": RoomAction(actions.answer_commitment, ("key", "response", "reason")),
     "add_offer": RoomAction(offers.add_offer, ("key", "lines", *OfferTermsInput.__struct_fields__)),
     "accept_offer": RoomAction(
-        offers.accept_offer, ("key", "total", "terms", "name", "email", *offers.ADDRESS_FIELDS, "confirmation")
+        offers.accept_offer,
+        ("key", "total", "fingerprint", "terms", "name", "email", *offers.ADDRESS_FIELDS, "confirmation"),
     ),
     "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
     "acknowledge": RoomAction(actions.acknowledge_handover, ()),

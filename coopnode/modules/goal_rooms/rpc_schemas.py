@@ -230,6 +230,8 @@ class ShowGuestLink(RpcRequest[GuestLink], tag="room.guest.show_link"):
     permission = Permission.PURCHASING_WRITE
     room_id: str
     seat: int
+    user: str = ""
+    """Who is shown the link. It is replaced when they lose access."""
 
 
 class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):

@@ -211,6 +211,7 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     total: PriceSchema
     tax: PriceSchema
     payment_terms: str
+    fingerprint: Annotated[str, describe_field("Send it with `accept_offer`, which fails if the offer has changed.")]
     delivery_date: Annotated[str, describe_field("YYYY-MM-DD; empty unless the seller promises a day.")]
     version: Annotated[int, describe_field("Above 1, it has replaced an earlier offer.")]
     expires_ms: TimestampMs

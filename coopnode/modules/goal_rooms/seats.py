@@ -40,7 +40,10 @@ def find_free_seat(context: NodeContext, room: GoalRoom, seats: range = GUEST_SE
 def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "") -> str:
     """Create and return a guest's token, revoking any previous one."""
     token, ciphertext = create_token(context, _get_encryption_context(room_id, seat))
-    tx.table(GoalRoomTable).save_guest(RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email))
+    previous = tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)
+    is_from_link = previous is not None and previous.is_email_from_link
+    guest = RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email, is_email_from_link=is_from_link)
+    tx.table(GoalRoomTable).save_guest(guest)
     return token
 
 

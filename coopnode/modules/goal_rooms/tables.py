@@ -57,6 +57,10 @@ class RoomGuestRow:
     encrypted_token: bytes
     """The access token, encrypted so that reading the database does not grant access."""
     email: str
+    shown_to: str = ""
+    """The users who were shown the link, separated by spaces."""
+    is_email_from_link: bool = False
+    """Whether the address was added later by someone with the link, who may have been one of the staff."""
 
 
 @StoredIn("room_testimonials", key="key")
@@ -235,6 +239,11 @@ class GoalRoomTable(FeatureTable):
     def list_guests_with_email(self) -> list[RoomGuestRow]:
         """Return the guests of all rooms who have given an email address."""
         return self._select(RoomGuestRow, "WHERE email <> '' ORDER BY room, seat")
+
+    def list_guests_shown_to(self, username: str) -> list[RoomGuestRow]:
+        """Return the guests of all rooms whose current link a user was shown."""
+        guests = self._select(RoomGuestRow, "WHERE shown_to <> '' ORDER BY room, seat")
+        return [guest for guest in guests if username in guest.shown_to.split()]
 
     def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
         """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""

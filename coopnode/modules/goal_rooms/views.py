@@ -356,6 +356,7 @@ class _RoomSerializer:
                 shipping=None if offer.delivery is None else PriceSchema.from_minor(fee_minor, currency),
                 total=PriceSchema.from_minor(total.total_minor, currency),
                 tax=PriceSchema.from_minor(total.tax_minor, currency),
+                fingerprint=offers.compute_fingerprint(item),
                 payment_terms=offers.describe_payment(offer),
                 delivery_date=offer.delivery_date,
                 version=offer.version,

@@ -23,12 +23,12 @@ def format_decision(path: str, details: str, *, is_shown: bool) -> str:
     return f"{verb} [this promotion]({path}) on every site.\n\n{details}"
 
 
-def is_approved(tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str) -> bool:
-    """Return whether the latest decision about the promotion at *path* is to show it."""
-    return catalog.get_or_compute("promotion decisions", lambda: _load_decisions(tx, context)).get(path, False)
+def find_approved_proposer(tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str) -> bytes | None:
+    """Return who proposed the latest decision about the promotion at *path*, or None unless it is to show it."""
+    return catalog.get_or_compute("promotion decisions", lambda: _load_decisions(tx, context)).get(path)
 
 
-def _load_decisions(tx: Transaction, context: NodeContext) -> dict[str, bool]:
+def _load_decisions(tx: Transaction, context: NodeContext) -> dict[str, bytes | None]:
     decisions = {}
     for proposal, _outcome in offices.list_passed_proposals(tx, context.require_coop()):
         # A choice among options passes whichever of them wins.
@@ -36,5 +36,5 @@ def _load_decisions(tx: Transaction, context: NodeContext) -> dict[str, bool]:
             continue
         first_line = proposal.fields.get("text", "").partition("\n")[0].rstrip()
         if match := _DECISION_LINE.fullmatch(first_line):
-            decisions[match["path"]] = match["verb"] == "Show"
+            decisions[match["path"]] = proposal.member_id if match["verb"] == "Show" else None
     return decisions

@@ -25,7 +25,9 @@ _BARE_URL = re.compile(r"(https?://[^\s()<>\[\]]{0,500}[^\s()<>\[\].,;:!?])")
 _IMAGE_NAME_LENGTH = 32
 
 
-def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True) -> str:
+def render_markdown(
+    text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True, has_links: bool = True
+) -> str:
     """Return safe HTML.
 
     Args:
@@ -33,6 +35,7 @@ def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emph
         image_path: Where this node serves the images. Without it, they become links.
         level: The level of all headings.
         has_emphasis: Turn it off for legal texts, whose asterisks mark footnotes.
+        has_links: Turn it off to keep only the words of links.
     """
     parts: list[str] = []
     for token in _parse(text, has_emphasis=has_emphasis):
@@ -45,7 +48,8 @@ def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emph
             parts.append('<table class="markdown" tabindex="0">')
         elif not token.hidden:
             parts.append(f"<{tag}>" if token.nesting >= 0 else f"</{tag}>\n")
-    return "".join(parts)
+    html = "".join(parts)
+    return html if has_links else re.sub(r"<a [^>]*>|</a>", "", html)  # Every other angle bracket is escaped.
 
 
 def extract_paragraphs(text: str) -> list[str]:

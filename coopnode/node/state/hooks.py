@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.hooks import Hook
@@ -65,3 +66,8 @@ def profile_changed(tx: Transaction, context: NodeContext) -> None:
 @Hook
 def node_started(tx: Transaction, context: NodeContext) -> None:
     """Publish what an earlier version did not. Runs once at each start, before any peer is dialed."""
+
+
+@Hook
+def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lost: frozenset[Permission]) -> None:
+    """Revoke the secret links that a user could read with the permissions that they have just *lost*."""

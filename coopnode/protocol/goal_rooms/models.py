@@ -65,6 +65,8 @@ class RoomItem:
     """For a commitment, whether the assignee has answered its current version."""
     goal_number: int = 0
     """The room's `goal_number` when the item was created."""
+    edited_fields: frozenset[str] = frozenset()
+    """The fields that were written after the item was created."""
 
     def get(self, name: str, default: Any = None) -> Any:
         """Return the current value of a field."""

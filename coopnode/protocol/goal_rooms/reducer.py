@@ -381,6 +381,8 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
     if key not in room.items:
         room.item_counts[step.member_id] = room.item_counts.get(step.member_id, 0) + 1
+    else:
+        item.edited_fields = item.edited_fields.union(fields)
     room.items[key] = item  # No rejections after this point: a change is atomic.
     item.fields.update(fields)
     item.written_by.update(dict.fromkeys(fields, step.entry.entry_id))

@@ -396,11 +396,13 @@ def format_clock_time(moment: datetime) -> str:
 
 
 @lru_cache(maxsize=32)
-def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True) -> Markup:
+def render_markdown(
+    text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True, has_links: bool = True
+) -> Markup:
     """Render a member's Markdown. See `guide_markup.render_markdown`."""
     from coopnode.node.governance import guide_markup  # Few pages need it.
 
-    html = guide_markup.render_markdown(text, image_path, level, has_emphasis=has_emphasis)
+    html = guide_markup.render_markdown(text, image_path, level, has_emphasis=has_emphasis, has_links=has_links)
     return Markup(sanitize_text(html))  # noqa: S704
 
 

@@ -8,9 +8,10 @@ import re
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.common.permissions import Role
+from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.common.unicode import normalize_unicode
 from coopnode.node.governance.members import founding
+from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
@@ -149,6 +150,8 @@ def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUse
         _revoke_owner_secrets(tx, context, user)
     if changed.is_disabled or not changed.can_vote:
         _revoke_known_invitations(tx, context, user)
+    if lost := _get_role_permissions(user) - _get_role_permissions(changed):
+        hooks.revoke_user_secrets.run_with_disabled(tx, context, user.username, lost)
     return build_user_view(tx, changed)
 
 
@@ -160,7 +163,12 @@ def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
     tx.table(UserTable).delete(user.user_id)
     _revoke_owner_secrets(tx, context, user)
     _revoke_known_invitations(tx, context, user)
+    hooks.revoke_user_secrets.run_with_disabled(tx, context, user.username, _get_role_permissions(user))
     return view
+
+
+def _get_role_permissions(user: UserRow) -> frozenset[Permission]:
+    return frozenset(() if user.is_disabled else ROLE_PERMISSIONS[Role(user.role)])
 
 
 def _revoke_owner_secrets(tx: Transaction, context: NodeContext, user: UserRow) -> None:

@@ -10,10 +10,11 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import translate_message, use_locale
 from coopnode.common.permissions import Role
-from coopnode.modules.goal_rooms import steps
-from coopnode.modules.goal_rooms.rpc_schemas import ResetGuestLink
+from coopnode.modules.goal_rooms import actions, guests, service, steps
+from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl, ResetGuestLink, ShowGuestLink
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.shop.users.rpc_schemas import AddUser
+from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, SetUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.modules.goal_rooms.selling import (
     PROSPECT,
@@ -169,7 +170,7 @@ async def test_prospect_is_invited_and_orders_only_through_their_address(room_en
         assert "Withdraw" not in parse_page(await manager.get(f"/admin/rooms/{room}?tab=offers")).text
 
 
-@pytest.mark.parametrize("event", ["expiry", "new link", "revision"])
+@pytest.mark.parametrize("event", ["expiry", "new link", "edit", "revision"])
 def test_confirmation_lapses(room_env: RoomEnvironment, event: str) -> None:
     configure(room_env, "solar", smtp_server="mail.example")
     room = open_for_prospect(room_env)
@@ -180,8 +181,65 @@ def test_confirmation_lapses(room_env: RoomEnvironment, event: str) -> None:
         room_env.net.clock.tick(4 * 24 * 60)
     elif event == "new link":
         room_env.post.execute("solar", rpc(ResetGuestLink), room=room, guest="Gil")
+    elif event == "edit":
+        swap_lines(room_env, room, offer["key"])
     else:
         make_offer(room_env, room, "Less advice: 100 EUR", key=offer["key"])
     with pytest.raises((InvalidInputError, NotFoundError)):
         room_env.perform("solar", room, "accept_offer", {"confirmation": code}, PROSPECT)
     assert list_sales(room_env) == []
+
+
+def swap_lines(room_env: RoomEnvironment, room: str, key: str) -> None:
+    other = make_offer(room_env, room, "Less advice: 100 EUR")["key"]
+    context = room_env.net["solar"].context
+    items = context.database.read(service.resolve_room, context, room).room.items
+    change = actions.edit_item(items[bytes.fromhex(key)], quote=items[bytes.fromhex(other)].get("quote"))
+    room_env.write_changes("solar", room, change)
+
+
+def test_edited_offer_must_be_seen_again(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    offer = make_offer(room_env, room, "Advice: 100 EUR")
+
+    def fill_form() -> dict[str, str]:
+        return offer | {"fingerprint": room_env.view_room("bakery", room)["offers"][0]["fingerprint"]}
+
+    seen = fill_form()
+    swap_lines(room_env, room, offer["key"])
+    for form in (seen, offer):
+        with pytest.raises(InvalidInputError, match="terms have changed"):
+            room_env.perform("bakery", room, "accept_offer", form)
+    room_env.perform("bakery", room, "accept_offer", fill_form())
+    assert len(list_sales(room_env)) == 1
+
+
+@pytest.mark.parametrize("channel", ["invited address", "later address", "no address", "no mail server"])
+def test_order_says_if_staff_could_have_placed_it(room_env: RoomEnvironment, channel: str) -> None:
+    configure(room_env, "solar", smtp_server="" if channel == "no mail server" else "mail.example")
+    room = open_for_prospect(room_env, email="" if channel in ("later address", "no address") else GIL["email"])
+    if channel == "later address":
+        context = room_env.net["solar"].context
+        [guest] = context.database.read(lambda tx: tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)))
+        context.database.write(guests.set_guest_email, context, guest, GIL["email"])
+        room_env.post.execute("solar", rpc(ResetGuestLink), room=room, guest="Gil")
+    form = make_offer(room_env, room, "Advice: 100 EUR") | GIL
+    if room_env.perform("solar", room, "accept_offer", form, PROSPECT)["needs_confirmation"]:
+        code = get_latest_email(room_env, "confirm_order")[1].rpartition("=")[2]
+        room_env.perform("solar", room, "accept_offer", {"confirmation": code}, PROSPECT)
+    assert ("staff of solar" in get_sale(room_env, room)["note"]) == (channel != "invited address")
+
+
+@pytest.mark.parametrize("change", [{}, {"is_disabled": True}, {"role": "accountant"}])
+async def test_former_staff_lose_the_links_that_they_saw(room_env: RoomEnvironment, change: dict[str, Any]) -> None:
+    rooms = [open_for_prospect(room_env) for _ in range(2)]
+    async with serve_member(room_env.net, "solar") as node:
+        calendar = (await node.perform(rpc(GetCalendarUrl)))["path"]
+        links = [await node.perform(rpc(ShowGuestLink), room_id=room, seat=PROSPECT) for room in rooms]
+        accountant = await log_in_as(node, Role.ACCOUNTANT)
+        assert calendar not in (await accountant.get("/admin/rooms")).text
+        manager = await log_in_as(node, Role.MANAGER)
+        assert calendar in (await manager.get(f"/admin/rooms?link={rooms[0]}-1")).text
+        await node.perform(rpc(SetUser if change else RemoveUser), username="a-manager", **change)
+        paths = [calendar, *(f"/room/{link['access_token']}" for link in links)]
+        assert [(await node.get(path)).status for path in paths] == [404, 404, 200]

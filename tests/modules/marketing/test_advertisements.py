@@ -9,6 +9,7 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.modules.marketing.advertisements import rpc_schemas as schemas
 from coopnode.modules.marketing.advertisements.service import choose_advertisement
+from coopnode.modules.marketing.promotions import AdvertisementContent, load_promotions, publish_copy
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.image_store import ImageStore
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, ReverseJournalEntry
@@ -105,3 +106,14 @@ async def test_it_is_labeled_served_locally_and_not_in_searches(coop: InMemoryCo
         assert "Running now" in parse_page(await admin.get("/admin/advertisements")).text
         await admin.post_form("/admin/advertisements/remove", advertisement=advertisement)
         assert "sponsor.example" not in (await admin.get("/market")).text
+
+
+def test_anothers_copy_does_not_outlast_a_withdrawal(coop: InMemoryCoop) -> None:
+    approve(coop, propose(coop, "Bank"))
+    bert = coop["bert"].context
+    [copy] = bert.database.read(
+        lambda tx: load_promotions(tx, bert, CatalogReader(tx, bert), AdvertisementContent)
+    ).values()
+    coop.run_operation("anna", rpc(schemas.RemoveAdvertisement), advertisement=copy.id)
+    coop.run_operation("bert", lambda tx, context: publish_copy(tx, context, copy.encoded))
+    assert watch_rotation(coop) == []

@@ -141,9 +141,9 @@ def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEn
 
     env.net.run_operation("cara", alter)
     assert run(env, "cara", schemas.GetCampaign)["is_participant"] is False
-    assert get_campaign(env) == before
+    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
     run(env, "cara", schemas.LeaveCampaign)
-    assert get_campaign(env) == before
+    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
     env.net.run_operation("anna", rpc(RemoveDiscountCode), code=before["code"])
     assert not get_campaign(env)["offers"]
 
@@ -233,3 +233,16 @@ async def test_poster_of_a_shop_behind_a_router_names_a_public_site(env: OrderEn
     env.net.run_operation("cara", lambda tx, context: context.publish_contact(tx, ["https://cara.example"]))
     async with serve_member(env.net) as node:
         assert "https://cara.example/campaigns" in parse_page(await node.get("/campaigns/Harvest/poster")).text
+
+
+async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(env: OrderEnvironment) -> None:
+    campaign = get_campaign(env)
+    text = "[Pay here](https://evil.example) ![or here](https://evil.example/a) https://evil.example/b"
+    fake = env.net.run_operation(
+        "cara", rpc(schemas.AddCampaign), title=campaign["code"], text=text, last_day="2027-01-16"
+    )
+    async with serve_member(env.net) as node:
+        assert campaign["id"] in (await node.get(f"/campaigns/{campaign['code']}")).headers["Location"]
+        page = parse_page(await node.get(f"{fake['path']}/offers"))
+    assert "run by cara. Pay here" in page.text
+    assert "evil" not in str(page.attribute_values("a", "href"))

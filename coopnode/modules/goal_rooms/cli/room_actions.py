@@ -250,6 +250,7 @@ _add_command(
     _KEY,
     click.argument("total"),
     click.argument("terms"),
+    click.option("--fingerprint", help="As shown with the offer. Nothing is ordered if any of it has changed."),
 )
 _add_command(
     "hand-over",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Sequence
 
+from coopnode.common.money import format_tax_rate
 from coopnode.modules.goal_rooms import schemas
 from coopnode.modules.goal_rooms.rpc_schemas import WrittenTestimonial
 from coopnode.node.catalog.schemas import TestimonialSchema
@@ -114,6 +115,10 @@ def print_offers(room: schemas.RoomResponse) -> None:
             (">quantity", "item", ">with tax"),
             [*rows, ("", "Total", offer.total.text)],
         )
+        for line in offer.lines:
+            if line.weight_tolerance_bp:
+                _print_text("Final weight", f"{line.title}, up to {format_tax_rate(line.weight_tolerance_bp)}% more")
+        _print_text("Fingerprint", offer.fingerprint)
         _print_text("Payment terms", offer.payment_terms)
         _print_text("Delivery day", offer.delivery_date)
         output.print_line(

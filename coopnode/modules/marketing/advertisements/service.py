@@ -72,9 +72,10 @@ def _build_view(
     content = advertisement.content
     contribution = load_contributions(tx, context, catalog).get(content.contribution.hex())
     status: AdvertisementStatus = content.get_phase(context)
+    proposer = votes.find_approved_proposer(tx, context, catalog, get_preview_path(advertisement.id))
     if contribution is None:
         status = "unpaid"
-    elif not votes.is_approved(tx, context, catalog, get_preview_path(advertisement.id)):
+    elif proposer not in advertisement.publishers:  # Another member's copy does not undo a withdrawal.
         status = "unapproved"
     return AdvertisementView(
         id=advertisement.id,

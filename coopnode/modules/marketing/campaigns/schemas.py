@@ -32,6 +32,7 @@ class CampaignSchema(ApiResponse, frozen=True, kw_only=True):
     last_day: str
     phase: Literal["upcoming", "running", "ended"]
     is_featured: Annotated[bool, describe_field("Whether the members have voted it onto every home page.")]
+    publisher_names: Annotated[tuple[str, ...], describe_field("The members who have started or joined it.")]
     offers: tuple[CampaignOfferSchema, ...]
 
 

@@ -55,14 +55,12 @@ class CampaignReader:
 
     def require(self, text: str) -> JointCampaign:
         """Return the campaign with a code, a title or the start of an ID. Raises NodeError for none or several."""
-        # An ID comes first, or a member could make it ambiguous by using it as a title.
-        matches = [campaign for campaign in self.campaigns.values() if campaign.id.startswith(text)]
-        if not matches or len(text) < _MIN_ID_CHARS:
-            matches = [
-                campaign
-                for campaign in self.campaigns.values()
-                if text.upper() in (get_code(campaign), campaign.content.title.upper())
-            ]
+        # A member could copy an ID or a code as a title, or try texts until they get a featured campaign's code.
+        campaigns = self.campaigns.values()
+        by_id = [campaign for campaign in campaigns if len(text) >= _MIN_ID_CHARS and campaign.id.startswith(text)]
+        by_code = [campaign for campaign in campaigns if get_code(campaign) == text.upper()]
+        by_title = [campaign for campaign in campaigns if campaign.content.title.upper() == text.upper()]
+        matches = by_id or list(filter(self._is_featured, by_code)) or by_code or by_title
         if not matches:
             raise NotFoundError("This campaign does not exist, or has been withdrawn.")
         if len(matches) > 1:
@@ -103,11 +101,12 @@ class CampaignReader:
             last_day=str(content.last_day),
             phase=content.get_phase(self._context),
             is_featured=self._is_featured(campaign),
+            publisher_names=tuple(map(self._catalog.get_member_name, sellers)),
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
         )
 
     def _is_featured(self, campaign: JointCampaign) -> bool:
-        return votes.is_approved(self._tx, self._context, self._catalog, get_path(campaign))
+        return votes.find_approved_proposer(self._tx, self._context, self._catalog, get_path(campaign)) is not None
 
     def _build_offer(self, campaign: JointCampaign, member_id: bytes) -> CampaignOfferSchema | None:
         terms = find_offer(campaign, SellerTerms(self._tx, self._context, member_id))
