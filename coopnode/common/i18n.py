@@ -364,3 +364,15 @@ def join_messages(messages: Iterable[Message]) -> Message:
 def join_sentences(sentences: Iterable[Message]) -> Message:
     """Join one or more messages with spaces."""
     return reduce(lambda first, second: Message("{first} {second}", first=first, second=second), sentences)
+
+
+@lru_cache(maxsize=256)
+def list_currency_symbols(currency: str) -> frozenset[str]:
+    """Return a currency's CLDR symbols in English and in the official languages of its country: "FCFA", "Q"."""
+    from babel import languages, localedata, numbers
+
+    country = currency[:2]  # ISO 4217. A shared currency has none, and the same symbol everywhere.
+    locales = (f"{language}_{country}" for language in languages.get_official_languages(country, de_facto=True))
+    return frozenset(
+        numbers.get_currency_symbol(currency, name) for name in ("en", *filter(localedata.exists, locales))
+    )

@@ -267,7 +267,7 @@ def parse_number(text: str, *, decimal: str | None = None) -> Decimal:
     `decimal` lists the characters to treat as decimal separators in ambiguous numbers such as "1.234". If it is None,
     such numbers raise ParseError.
     """
-    number = text.translate(_SPACES).strip()
+    number = re.sub("  +", " ", text.translate(_SPACES).strip())
     if number.startswith(("-", "(")) or number.endswith("-"):
         raise ParseError("'{text}' is negative", text=_excerpt(text))
     number = number.removeprefix("+")
@@ -323,7 +323,13 @@ def _strip_currency(text: str, currency: str) -> str:
     if after in _ZERO_FRACTION_SUFFIXES:
         after = ""
     symbol = (before + after).strip(" .,+)")
-    _check_currency_symbol(symbol, currency, text)
+    is_common = not symbol or symbol.upper() == currency or currency in _CURRENCY_SYMBOLS.get(symbol.casefold(), ())
+    if not is_common:
+        # "5k" may be 5,000 kwacha, and "Q.50" fifty quetzals or half of one.
+        is_ambiguous = after in _MAGNITUDES or re.fullmatch(r"\D*[.,][0-9]+\D*", clean)
+        if is_ambiguous or _fold_symbol(symbol) not in map(_fold_symbol, i18n.list_currency_symbols(currency)):
+            raise ParseError("'{text}' is not a price in {currency}", text=_excerpt(text), currency=currency)
+        return numeric_part[0]
     separators = [char for char in before if char in ".,"]
     if len(separators) > 1:
         raise ParseError("'{text}' is not a price", text=_excerpt(text))
@@ -333,10 +339,9 @@ def _strip_currency(text: str, currency: str) -> str:
     return numeric_part[0]
 
 
-def _check_currency_symbol(symbol: str, currency: str, text: str) -> None:
-    if not symbol or symbol.upper() == currency or currency in _CURRENCY_SYMBOLS.get(symbol.casefold(), ()):
-        return
-    raise ParseError("'{text}' is not a price in {currency}", text=_excerpt(text), currency=currency)
+def _fold_symbol(symbol: str) -> str:
+    """Remove case, points, spaces and marks of the writing direction."""
+    return re.sub(r"[.\s\u200e\u200f]", "", symbol).casefold()
 
 
 def _split_number(number: str, decimal: str | None) -> tuple[str, str]:
