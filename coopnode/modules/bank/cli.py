@@ -91,6 +91,9 @@ def import_statement(
             for number, (example, field) in enumerate(error.columns, 1):
                 output.print_note(f"Column {number}: {example}" + (f" (read as {field})" if field else ""))
         advice = "Correct it on the Bank page, or see --column, --skip-line, --currency, --decimal and --date-format."
+        if error.lacks_signs:
+            number = [field for _, field in error.columns].index("amount") + 1
+            advice = f"If all are money in, add --column amount={number}. Otherwise add --column direction=COLUMN."
         raise NodeError(f"{error} {advice}", code=error.code) from error
     except NodeError as error:
         if error.code != schemas.UNBALANCED_STATEMENT:

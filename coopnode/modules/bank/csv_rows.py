@@ -28,6 +28,9 @@ DATE_ORDER = Setting(
     "date_order", Message("Date format"), {"dmy": "31/12/2026", "mdy": "12/31/2026", "ymd": "2026/12/31"}
 )
 SIGNS = Setting("signs", Message("Positive amounts are"), {"in": Message("Money in"), "out": Message("Money out")})
+NO_SIGNS = Message(
+    "no amount has a sign; choose the column that marks credits and debits, or what positive amounts are"
+)
 _CREDIT_MARK = Setting("credit_mark", Message("Mark for money in"), {}, is_doubtful=True)
 _MAX_TEXT_CHARS = 2_000
 _PENDING = Message("Not booked yet")
@@ -183,9 +186,7 @@ class StatementRows:
             question = Message("card statements may invert the signs; choose what positive amounts are")
         else:
             is_clear = is_proven or -1 in signs or all(signs)
-            question = Message(
-                "no amount has a sign; choose the column that marks credits and debits, or what positive amounts are"
-            )
+            question = NO_SIGNS
         self._offer(replace(SIGNS, default="in" if is_clear else "", is_doubtful=not is_clear), question)
 
     # Rows

@@ -86,7 +86,11 @@ class _Columns:
         self._assign("direction", self._named.get("direction") or varying or marks)
 
     def assign_texts(self) -> None:
-        for field in ("name", "iban", "status", "id"):
+        # "Counterparty" may be empty or hold account numbers, beside another column with the names.
+        names = self._named.get("name", [])
+        worded = [index for index in names if any(map(_is_name, self._cells[index]))]
+        self._assign("name", (worded or names)[:1])
+        for field in ("iban", "status", "id"):
             self._assign(field, self._named.get(field, [])[:1])
         # Beside a named text, only a column that may have an invoice number matters.
         pattern = re.compile(r"\w[- ]\d{3}" if "text" in self._named else r"[^\W\d]|\d-\d")
@@ -128,6 +132,10 @@ class _Columns:
             self.fields[free[0]] = field
         else:
             self.doubts |= dict.fromkeys(free, field)
+
+
+def _is_name(cell: str) -> bool:
+    return sum(map(str.isalpha, cell)) > sum(map(str.isdigit, cell))
 
 
 def _adds_up(amounts: list[int], balances: list[int]) -> bool:

@@ -38,7 +38,9 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     (short,) = anna.run_json("bank", "list", "--status", "matched")["transactions"]
     assert "granted as a discount" in anna.invoke("bank", "settle", short["id"]).output
     file.write_text("When;What;Total\n14.01.2027;Salt;1,00\n")
-    assert "Column 3: Total: 1,00" in anna.invoke("bank", "import", str(file)).output
+    refusal = anna.invoke("bank", "import", str(file)).output
+    assert "Column 3: Total: 1,00" in refusal
+    assert "add --column amount=3" in refusal
     assert (
         anna.run_json("bank", "import", str(file), "--column", "date=1", "--column", "amount=Total")["review_count"]
         == 1

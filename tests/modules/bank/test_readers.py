@@ -315,3 +315,9 @@ def test_camt_entry_without_dates_has_the_day_of_its_report() -> None:
     created = "<CreDtTm>2027-01-09T23:30:00+01:00</CreDtTm>"
     statement = read(camt(created, camt_entry(950, "a", day=""), camt_entry(100, "b", day="2027-01-07")))
     assert [entry.booked_on for entry in statement.entries] == [date(2027, 1, 9), date(2027, 1, 7)]
+
+
+@pytest.mark.parametrize("account", ["", "NL91ABNA0417164300"])
+def test_payer_is_the_column_with_names(account: str) -> None:
+    (entry,) = read(f"Date,Amount,Counterparty,Name,Description\n2027-01-02,-1.00,{account},Anna,Tea").entries
+    assert entry.name == "Anna"
