@@ -38,6 +38,8 @@ _NO = frozenset({
 _UNIT_CODE = re.compile(r"[A-Z0-9]{2,3}")
 _UNIT_CODE_SUFFIX = " (UN/ECE)"
 _AMOUNT_WITH_UNIT = re.compile(r"([0-9][0-9.,]*)\s*([^\W\d_]+)")
+BARCODE_ATTRIBUTE = "Barcode"
+"""Holds a barcode that is no GTIN."""
 _SCIENTIFIC_NOTATION = re.compile(r"[0-9](?:[.,][0-9]+)?e\+?[0-9]+", re.IGNORECASE)
 _DATE = re.compile(
     r"(\d{1,4})([-./])(\d\d?)\2(\d{1,4})"
@@ -138,7 +140,9 @@ def apply_barcode(text: str, listing: ListingRecord) -> None:
     if gtin := find_gtin(text):
         listing["gtin"] = gtin
     elif normalize_barcode(text) and len(listing.get("attributes", ())) < MAX_ATTRIBUTES:
-        listing["attributes"] = listing.get("attributes", {}) | build_attributes([("Barcode", text.lstrip("'"))])
+        listing["attributes"] = listing.get("attributes", {}) | build_attributes(
+            [(BARCODE_ATTRIBUTE, text.lstrip("'"))]
+        )
 
 
 def parse_date(text: str, *, month_first: bool | None = None) -> date | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 from msgspec import Struct
 
@@ -42,6 +43,8 @@ _TAX_PHRASE = re.compile(
     r"\b(?:netto|brutto)(?:preise)?\b|\b(?:ht|ttc|(?:net|gross) prices|prices (?:are )?(?:net|gross))\b"
     r"|(?:\w+ )?\b(?:vat|tax(?:es?)?|gst|mwst|ust|mehrwertsteuer|tva|iva|btw)\b(?: (?:in|ex|es)clu\w+)?"
 )
+_LAST_WORDS = [re.compile(rf"\(?(?:\+ ?)?(?:[A-Za-z]+[.\s]+){{{count}}}[A-Za-z]+\.?\)?$") for count in (0, 1)]
+_MAX_PRICE_CHARS = 60
 _FILLER = re.compile(r"\b(?:\d+|der|ges|gesetzl\w*|of) ")
 _NEGATION = re.compile(r"\b(?:not?|nicht|keine?|non|pas)\b")
 _HEADING_WORDS = {
@@ -140,6 +143,20 @@ def read_note(note: str, default_currency: str) -> PriceColumn:
         return PriceColumn()
     phrases = " ".join(_TAX_PHRASE.findall(_FILLER.sub("", words)))
     return PriceColumn(describe_price_column(phrases).tax_included, currency)
+
+
+def split_tax_basis(price: str) -> tuple[str, bool | None]:
+    """Split "9.99 incl. VAT" into the price and whether it includes tax, which is None if the cell does not say."""
+    for pattern in _LAST_WORDS if len(price) <= _MAX_PRICE_CHARS else ():
+        if (match := pattern.search(price)) and (basis := _read_tax_phrase(match[0])) is not None:
+            return price[: match.start()].strip(), basis
+    return price, None
+
+
+@lru_cache(maxsize=256)
+def _read_tax_phrase(text: str) -> bool | None:
+    words = normalize_name(text.replace("+", "plus "))
+    return describe_price_column(words).tax_included if _TAX_PHRASE.fullmatch(words) else None
 
 
 def find_named_fields(heading: str) -> set[str]:

@@ -47,6 +47,10 @@ def _is_url(cell: str) -> bool:
     return cell.startswith(("http://", "https://"))
 
 
+def _is_image(url: str) -> bool:
+    return re.search(r"\.(?:jpe?g|png|gif|webp|avif)(?:$|[?#,| ])", url, re.IGNORECASE) is not None
+
+
 def _is_size(cell: str) -> bool:
     match = _SIZE.fullmatch(cell)
     return match is not None and not re.fullmatch("[A-Z]", cell) and units.find_unit(match[1]) is not None
@@ -153,6 +157,8 @@ def propose_recipe(table: TableSource) -> Proposal:
             doubts.setdefault(column.heading.casefold(), field)
         elif column.field == "pack" or (column.field == "unit" and " " in column.words):
             doubts[column.heading.casefold()] = column.field  # The price may be for one item in it.
+        elif not is_native and (field := _find_rival_field(column)):
+            doubts[column.heading.casefold()] = field
     fields = {name: column.field for name, column in zip(table.columns, columns, strict=True)}
     steps = () if is_native else _continue_names(columns)
     return Proposal(Recipe(fields, steps=steps, uses_format=is_native and fields == own), doubts)
@@ -271,6 +277,17 @@ def _check_quantity(columns: list[_Column], *, is_native: bool) -> dict[str, str
     elif not is_native and 2 * sum(bool(cell.strip("0.,")) for cell in quantity.values) < len(quantity.cells):
         quantity.field = ""  # an order form
     return {quantity.heading.casefold(): quantity.field or "quantity"}
+
+
+def _find_rival_field(column: _Column) -> str:
+    """Return the field that a column's values suggest in place of the one that its heading names, or ""."""
+    if column.field == "url" and column.is_mostly(_is_image):
+        return "image_urls"
+    if column.field == "quantity" and (
+        column.heading.endswith("?") or set(filter(_is_number, column.values)) in ({"1"}, {"0", "1"})
+    ):
+        return "available"
+    return ""
 
 
 def _find_term_of_sale(column: _Column, columns: list[_Column]) -> str:

@@ -133,6 +133,10 @@ class DuplicateRow(BadRow):
     """A row for the same product as an earlier one."""
 
 
+class RepeatedRow(DuplicateRow):
+    """A row that also has the barcode and the terms of an earlier one."""
+
+
 @dataclass(frozen=True, slots=True)
 class SkippedRow(_OmittedRow):
     """A valid row that is deliberately not imported, such as a totals row."""
@@ -176,10 +180,14 @@ class ReadContext:
     chosen_currency: str = ""
     chosen_tax_included: bool | None = None
     """What the seller says about the prices. Only a cell overrides both."""
+    chosen_unit: str = ""
+    """What the prices are for, in rows that state no unit."""
     has_skus: bool = True
     """False if they are derived from the names."""
     keeps_duplicates: bool = False
     """A repeated SKU gets a number instead of making its row invalid."""
+    keeps_repeats: bool | None = None
+    """Whether a `RepeatedRow` gets a number or is skipped. It is invalid until the seller has chosen."""
     keeps_fractions: bool = False
     """A price such as 0.0259 becomes 2.59 per 100 instead of making its row invalid."""
     applied_notes: list[str] = field(default_factory=list)

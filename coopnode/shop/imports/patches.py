@@ -29,7 +29,9 @@ from coopnode.shop.imports.models import (
     ImportedListing,
     ImportedStockLevel,
     ReadContext,
+    RepeatedRow,
     RowResult,
+    SkippedRow,
     WithdrawnRow,
     describe_row_position,
     with_key,
@@ -40,6 +42,8 @@ EncodedRecord = tuple[str, bytes, bytes]
 """(collection, key, value) for an import's draft."""
 _CHECKSUMS = 2**24
 _MAX_CACHED_LEVELS = 10_000
+_PLACEMENT_FIELDS = frozenset({"url", "image_urls", "category", "tags"})
+"""What differs if a file lists one product in several places."""
 _ANY_TITLE = {"title": "-"}
 """Completes a partial listing, so that it can be validated as a record."""
 
@@ -116,6 +120,8 @@ class _RowEncoder:
         self._rows_by_sku = CompactIndex()
         """Normalized SKU -> its first row and a checksum of its spelling there, so that one lookup finds both."""
         self._similar_checksum = 0
+        self._rows_by_offer = CompactIndex()
+        self._barcodes = CompactIndex()
         self._repeats: Counter[str] = Counter()
         self._stock_values: dict[object, bytes] = {}
 
@@ -146,15 +152,12 @@ class _RowEncoder:
                     self._similar_checksum,
                 )
             first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
+        if self._context and not self._context.has_skus and may_rename:
+            return self._resolve_name(row, first, self._context) or (row, encoded)
         if first is None:
             return row, encoded
         if self._context and self._context.keeps_duplicates and may_rename and "title" in row.listing:
-            self._repeats[row.sku] += 1
-            row.sku = number_sku(row.sku, self._repeats[row.sku] + 1)
-            return self.encode(row, may_rename=False)
-        if self._context and not self._context.has_skus:
-            cause = Message("has the same name as {first}", first=describe_row_position(first // _CHECKSUMS, None))
-            return DuplicateRow(row.row, cause, row.line), []
+            return self._encode_numbered(row)
         cause = Message(
             "SKU '{sku}' in {position} is already used in {first}",
             sku=row.sku,
@@ -162,6 +165,37 @@ class _RowEncoder:
             first=describe_row_position(first // _CHECKSUMS, None),
         )
         return DuplicateRow(row.row, cause, row.line), []
+
+    def _resolve_name(
+        self, row: ImportedListing, first: int | None, context: ReadContext
+    ) -> tuple[RowResult, list[EncodedRecord]] | None:
+        """Decide whether a row with an earlier one's name repeats it or is another product. None if the name is new."""
+        offer = [item for item in row.listing.items() if item[0] not in _PLACEMENT_FIELDS]
+        original = self._rows_by_offer.add(repr((row.sku, offer, row.stock, row.dated_prices)), row.row)
+        has_new_barcode = self._barcodes.add(f"{row.sku}\0{row.listing.get('gtin', '')}", 0) is None
+        if first is None:
+            return None
+        # With a quantity, the same row again may be a second batch.
+        if original is not None and not any(level.quantity_milli for level in row.stock):
+            if context.keeps_repeats:
+                return self._encode_numbered(row)
+            if context.keeps_repeats is False:
+                return SkippedRow(row.row, Message("a repeated row"), row.line), []
+            cause = Message("repeats the name and price of {first}", first=describe_row_position(original, None))
+            return RepeatedRow(row.row, cause, row.line), []
+        # A row without a barcode could be any of the products with its name.
+        is_distinct = has_new_barcode and self._barcodes.get(f"{row.sku}\0") is None
+        if is_distinct:
+            context.report_remark(Message("products with the same name and different barcodes are kept apart"), row.row)
+        if is_distinct or context.keeps_duplicates:
+            return self._encode_numbered(row)
+        cause = Message("has the same name as {first}", first=describe_row_position(first // _CHECKSUMS, None))
+        return DuplicateRow(row.row, cause, row.line), []
+
+    def _encode_numbered(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
+        self._repeats[row.sku] += 1
+        row.sku = number_sku(row.sku, self._repeats[row.sku] + 1)
+        return self.encode(row, may_rename=False)
 
     def _drop_flaws(self, key: bytes, row: ImportedListing) -> None:
         if self._context is None or row.complete_fields == ALL_FIELDS:

@@ -14,12 +14,12 @@ from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import find_currencies
 from coopnode.shop.imports import column_mapping, models, reader
-from coopnode.shop.imports.column_names import describe_price_column
+from coopnode.shop.imports.column_names import describe_price_column, split_tax_basis
 from coopnode.shop.imports.column_suggestions import propose_recipe
 from coopnode.shop.imports.formats.importers import google_merchant
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
-from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, Findings, Proposal, RowOutcome, Setting
+from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, Findings, Proposal, RowOutcome, Setting
 from coopnode.shop.imports.pipeline import ImportOptions
 from coopnode.shop.imports.review import FileReading, describe_offer
 from coopnode.shop.imports.rpc_schemas import ImportReport
@@ -27,7 +27,7 @@ from coopnode.shop.imports.table_sources import TableRow, TableSource
 
 _TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
 _FRACTIONS = Setting(
-    "fractions", Message("Prices such as 0.0259"), {"keep": Message("sell at 2.59 per 100")}, is_doubtful=True
+    "fractions", Message("Prices with more decimals"), {"keep": Message("sell per 10, 100 or more")}, is_doubtful=True
 )
 _COMMON_FIELDS = (
     "title", "price", "sku", "quantity", "unit", "pack", "variant_name", "text", "category", "brand", "gtin",
@@ -35,6 +35,9 @@ _COMMON_FIELDS = (
 )  # fmt: skip
 _FIELDS_BY_CAUSE = {"has no title": "title", "has no SKU": "sku"}
 _NO_PRICE = Message("no price in the file")
+_OWN_FIELDS = Message(
+    "With your own fields, each row of this export becomes a product. Skip rows that only group variants."
+)
 _SAMPLE_ROWS = 50
 
 
@@ -82,7 +85,8 @@ class ProductTarget:
             findings.format_name = reader.FORMATS[reading.format_name].description
         if reading.format_name == google_merchant.FORMAT.name:  # Its specification leaves none of these open.
             findings.settings = []
-        if _FRACTIONS.name in table.recipe.settings:
+        offers_fractions = _FRACTIONS.name in table.recipe.settings
+        if offers_fractions:
             findings.settings.append(_FRACTIONS)
         price_column = "".join(table.recipe.find_columns("price"))
         has_prices = bool(table.recipe.find_columns(*column_mapping.PRICE_FIELDS))
@@ -95,14 +99,17 @@ class ProductTarget:
                 else:
                     yield RowOutcome(row.row, "ready", title=title, details=details)
             elif isinstance(row, models.BadRow):
-                if _FRACTIONS not in findings.settings and _has_too_many_decimals(row):
-                    findings.settings.append(_FRACTIONS)
+                if not offers_fractions and (price := _find_fractional_price(row)):
+                    offers_fractions = True
+                    findings.settings.append(replace(_FRACTIONS, label=Message("Prices such as {price}", price=price)))
                 yield _describe_refusal(row, table.recipe)
             elif not isinstance(row, models.ReplacedSku):
                 yield RowOutcome(row.row, "skipped", row.cause)
         if table.max_rows is None:
             findings.questions = reading.ask()
             findings.notes = reading.list_notes()
+            if not table.recipe.uses_format and reader.has_vendor_format(table):
+                findings.questions.append(_OWN_FIELDS)
 
     def assumes_currency(self, table: CorrectedTable) -> bool:
         """Return whether the table has prices whose currency it does not state."""
@@ -114,11 +121,14 @@ class ProductTarget:
         column = next(iter(table.recipe.find_columns(*column_mapping.PRICE_FIELDS)), "")
         noted = reader.apply_notes(table, models.ReadContext(self.options.currency))
         heading = describe_price_column(table.header[table.columns.index(column)] if column else "", noted.currency)
-        prices = (row.get(column) for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow))
-        symbols = next(filter(None, map(find_currencies, prices)), ())
+        rows = islice(table.iter_rows(), _SAMPLE_ROWS)
+        prices = [split_tax_basis(row.get(column)) for row in rows if isinstance(row, TableRow) and row.get(column)]
+        symbols = next(filter(None, (find_currencies(price) for price, _ in prices)), ())
         currency = heading.currency or (symbols[0] if symbols and noted.currency not in symbols else noted.currency)
         has_currency = bool(heading.currency or noted.noted_currency or len(symbols) == 1 or noted.currency in symbols)
         stated = noted.tax_included if heading.tax_included is None else heading.tax_included
+        if stated is None and len(bases := {basis for _, basis in prices}) == 1:
+            stated = bases.pop()
         is_net = has_net_prices(self._country) if stated is None else not stated
         by_currency = replace(CURRENCY, default=currency, is_doubtful=not has_currency)
         by_tax = replace(_TAX_BASIS, default="net" if is_net else "gross", is_doubtful=stated is None)
@@ -126,14 +136,16 @@ class ProductTarget:
         return [
             CURRENCY if "currency" in fields or not column else by_currency,
             _TAX_BASIS if "tax_included" in fields or not column or is_foreign_format else by_tax,
+            replace(UNIT, default=heading.measure),
             DECIMAL,
         ]
 
 
-def _has_too_many_decimals(row: models.BadRow) -> bool:
+def _find_fractional_price(row: models.BadRow) -> str:
+    """Return the price for which a row is refused if it has too many decimals, or else ""."""
     reason = row.cause.values.get("reason")
     message = reason.message if isinstance(reason, ParseError) else reason
-    return isinstance(message, Message) and "places" in message.values
+    return str(message.values.get("text", "")) if isinstance(message, Message) and "places" in message.values else ""
 
 
 def _describe_refusal(row: models.BadRow, recipe: Recipe) -> RowOutcome:
@@ -143,4 +155,6 @@ def _describe_refusal(row: models.BadRow, recipe: Recipe) -> RowOutcome:
         column = next(iter(recipe.find_columns("sku", "title")), "")
     elif field := _FIELDS_BY_CAUSE.get(row.cause.id):
         column = "".join(recipe.find_columns(field))
-    return RowOutcome(row.row, "refused", row.cause, column, is_duplicate=is_duplicate)
+    return RowOutcome(
+        row.row, "refused", row.cause, column, is_duplicate=is_duplicate, is_repeat=isinstance(row, models.RepeatedRow)
+    )

@@ -31,7 +31,7 @@ from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
 from coopnode.node.inventory.html_to_text import html_to_text, truncate_utf8
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
-from coopnode.shop.imports.column_names import PriceColumn, describe_price_column
+from coopnode.shop.imports.column_names import PriceColumn, describe_price_column, split_tax_basis
 from coopnode.shop.imports.models import (
     DESCRIPTIVE_FIELDS,
     NOT_TAXABLE,
@@ -48,6 +48,7 @@ from coopnode.shop.imports.table_sources import TableRow
 
 NOT_PUBLISHED = Message("not published in the shop")
 HIDDEN = Message("hidden from the shop's catalog")
+_NO_BACKORDERS = Message("the file allows backorders, but here sales stop when the counted stock runs out")
 _TOTALS = frozenset({
     "total", "totals", "sum", "summe", "gesamt", "gesamtsumme", "somme", "totaux",
 })  # fmt: skip
@@ -56,8 +57,8 @@ _MINUS = "-\u2212"
 _ROUNDED_SKU = re.compile(r"\d[.,]\d+E\+\d\d")
 _PRICE_WITH_UNIT = re.compile(
     r"(?!\d/\d\d?\D)"  # "1/4 W" is a fraction from another column
-    r"(?P<price>\D{0,4}[\d.,]{1,15}\D{0,4}?)(?: ?/ ?| (?:per|pro|je|par|le|la) | (?=each$))"
-    r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})"
+    r"(?P<price>\D{0,5}[\d.,]{1,15}(?:\s\d{3}[\d.,]{0,4})?\D{0,6}?)(?: ?[/\\] ?| (?:per|pro|je|par|le|la) | (?=each$))"
+    r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})\.?"
 )
 _COUNT_WITH_UNIT = re.compile(r"([\d.,]{1,20}) ?([^\d\s]{1,20})")
 _MAX_CACHE_ENTRIES = 20_000
@@ -122,6 +123,8 @@ class ProductRowParser:
                 self._price_column = replace(self._price_column, currency=context.chosen_currency)
         if context.chosen_tax_included is not None:
             self._price_column = replace(self._price_column, tax_included=context.chosen_tax_included)
+        if context.chosen_unit and self._price_column.measure:
+            self._price_column = replace(self._price_column, measure=context.chosen_unit)
         self._prices = RowPriceParser(
             self._price_column, names, context, decimal, is_export=rules.is_export, may_round=rules.is_mapped
         )
@@ -213,8 +216,13 @@ class ProductRowParser:
                     listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
             self._add_numbered_fields(row, listing)
-        if self._rules.is_mapped and cells.get("price", "")[-1:].isalpha() and not self._price_column.measure:
-            _split_price_unit(row)
+        if price := cells.get("price"):
+            if not price[-1].isdecimal():
+                _split_tax_basis(row, listing)
+                if self._rules.is_mapped and not self._price_column.measure:
+                    _split_price_unit(row)
+            if self._context.chosen_unit and not cells.get("unit"):
+                cells.update(unit=self._context.chosen_unit, pack="")
         if "unit" in cells or "pack" in cells or self._price_column.measure:
             self._add_size(row, listing)
         if barcode := cells.get("gtin"):
@@ -369,6 +377,10 @@ class ProductRowParser:
             return ImportedStockLevel(location, available=False)
         if not quantity_milli and available is not False and self._parse_flag(row, "backorder"):
             return ImportedStockLevel(location, available=True)
+        if quantity_milli and row.get("backorder"):
+            with suppress(ParseError):  # The stock is the same either way.
+                if self._parse_flag(row, "backorder"):
+                    self._context.report_remark(_NO_BACKORDERS, row.number)
         return ImportedStockLevel(location, quantity_milli)
 
     def _parse_flag(self, row: TableRow, name: str) -> bool | None:
@@ -381,6 +393,16 @@ class ProductRowParser:
         except ParseError as error:
             column = self._names.get(name, name).casefold()
             raise ParseError("{column}: {reason}", column=column, reason=error) from error
+
+
+def _split_tax_basis(row: TableRow, listing: ListingRecord) -> None:
+    """Read "3.50 incl. VAT" as a price and its tax basis, unless the row states another."""
+    price, basis = split_tax_basis(row.get("price"))
+    if price and basis is not None and listing.setdefault("tax_included", basis) == basis:
+        row.cells["price"] = price
+        sale_price, sale_basis = split_tax_basis(row.get("sale_price"))
+        if sale_basis == basis:
+            row.cells["sale_price"] = sale_price
 
 
 def _split_price_unit(row: TableRow) -> None:

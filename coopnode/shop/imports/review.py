@@ -25,6 +25,7 @@ from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message, join_messages
 from coopnode.common.unit_names import get_unit_name
 from coopnode.common.units import UNIT_CODES
+from coopnode.node.inventory.fields import BARCODE_ATTRIBUTE
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
@@ -142,6 +143,8 @@ class FileReading:
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
                 self._check_unit(row)
+                if "attributes" in row.listing:
+                    self._check_barcode(row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
                     for name in PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]
@@ -174,6 +177,11 @@ class FileReading:
                         )
                         self._context.report_doubt("expired", doubt)
             yield row
+
+    def _check_barcode(self, row: models.ImportedListing) -> None:
+        if self.format_name != "ndjson" and BARCODE_ATTRIBUTE in row.listing["attributes"]:
+            remark = Message("a barcode is not a valid GTIN/EAN, and is kept only as an attribute")
+            self._context.report_remark(remark, row.row)
 
     def _check_unit(self, row: models.ImportedListing) -> None:
         """Ask about a unit that has the form of a code, but may be a typing error."""

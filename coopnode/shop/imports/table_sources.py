@@ -162,7 +162,7 @@ class TableSource(ABC):
             )
         if actual < expected:
             return Message("has {actual} columns but the header has {expected}", actual=actual, expected=expected)
-        if any(cells[expected:]):
+        if _count_non_empty(cells[expected:]):
             return Message(
                 "has {actual} columns but the header has {expected}; a value containing the delimiter may be unquoted",
                 actual=actual,

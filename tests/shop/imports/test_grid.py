@@ -10,6 +10,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import TranslatableError
 from coopnode.shop.imports import runner
+from coopnode.shop.imports.grid.targets import UNIT
 from coopnode.shop.imports.grid.views import GridView
 from coopnode.shop.imports.product_grid import ProductTarget
 from tests.shop.imports.importing_shop import ImportingShop
@@ -42,6 +43,20 @@ def list_offers(view: GridView) -> list[str]:
         ("Name,Price\nTea,2\nJam,", {"step": "fill", "column": "1"}, ["Tea 2.00 EUR", "Jam 2.00 EUR"]),
         ("Name,Origin,\nTea,India,2", {"column-2": "price"}, ["Tea 2.00 EUR"]),
         ("Farm,Lane,Town\nName,Price,\nTea,2,", {"header_row": "2"}, ["Tea 2.00 EUR"]),
+        ("Name,Price,,\nTea,2,, ", {}, ["Tea 2.00 EUR"]),
+        (
+            "Name;Price\nTea;€2,50 Incl. btw\nJam;3/kg + VAT",
+            {},
+            ["Tea 2.50 EUR including tax", "Jam 3.00 EUR for 1 kg plus tax"],
+        ),
+        ("Name;Price\nTea;10  000fCFA", {"setting-currency": "XAF"}, ["Tea 10000 XAF"]),
+        ("Name;Price\nTea;Q14.05\nJam;q.3.50", {"setting-currency": "GTQ"}, ["Tea 14.05 GTQ", "Jam 3.50 GTQ"]),
+        (
+            "Name;Price\nOil;5\nSalt;550.0 грн\\кг",
+            {"setting-currency": "UAH", "setting-unit": "l"},
+            ["Oil 5.00 UAH for 1 l", "Salt 550.00 UAH for 1 kg"],
+        ),
+        ("Name,Price,Note\nTea,2,a\nTea,2,b", {"step": "keep_repeats"}, ["Tea 2.00 EUR", "Tea 2.00 EUR"]),
         (WINES, {"step": "keep"}, ["Wine 4.50 EUR", "Wine 19.00 EUR"]),
         (WINES, {"step": "skip", "rows": "2"}, ["Wine 19.00 EUR"]),
         (WINES, {"step": "join", "column": "0", "other": "2"}, ["Wine, glass 4.50 EUR", "Wine, bottle 19.00 EUR"]),
@@ -67,8 +82,8 @@ def test_code_page_can_be_chosen(tmp_path: Path) -> None:
 
 
 def test_digits_are_not_offered_for_replacement(tmp_path: Path) -> None:
-    view = upload(tmp_path, b"Name,Price\nTea,0\nJam,10\nOil,-5\nSalt,2 net").correct({})
-    assert [group.surplus_text for group in view.groups] == ["", " net", ""]
+    view = upload(tmp_path, b"Name,Price\nTea,0\nJam,10\nOil,-5\nSalt,2 only").correct({})
+    assert [group.surplus_text for group in view.groups] == ["", " only", ""]
 
 
 def test_invalid_forms_change_nothing(tmp_path: Path) -> None:
@@ -132,7 +147,8 @@ def test_fractions_of_a_cent_can_be_kept_and_can_end(net: InMemoryCoop) -> None:
     shop = ImportingShop(net)
     data_dir = shop.context.data_dir
     grid = upload(data_dir.path, b"Name,Price\nScrew,0.0259\nSaw,12.50\n")
-    assert grid.correct({}).findings.settings[-1].name == "fractions"
+    setting = grid.correct({}).findings.settings[-1]
+    assert (setting.name, setting.label.values) == ("fractions", {"price": "0.0259"})
     assert list_offers(grid.correct({"setting-fractions": "keep"})) == ["Screw 2.59 EUR per 100", "Saw 12.50 EUR"]
     runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
     assert shop.import_text("Name,Price\nScrew,0.03\n").is_imported
@@ -191,3 +207,54 @@ def test_shape_is_chosen_once(
 def test_refused_cell_of_a_matrix_is_marked(tmp_path: Path) -> None:
     view = upload(tmp_path, b"Name,50 g,90 g\nTea,2,3\nMate,4,5 or 6\n").correct({})
     assert [group.faulty_cell for group in view.groups] == ["5 or 6"]
+
+
+def test_repeats_conflicts_and_other_barcodes_are_told_apart(tmp_path: Path) -> None:
+    rows = ["8682035083337,5,a", "8682035081357,4,b", "8682035081357,4,c", "8682035083337,6,d"]
+    grid = upload(tmp_path, "\nBrush,".join(["Name,EAN,Price,Note", *rows]).encode())
+    assert [(group.numbers, group.example.is_repeat) for group in grid.correct({}).groups] == [
+        ([4], True),
+        ([5], False),
+    ]
+    grid.correct({"step": "keep"})
+    assert list_offers(grid.correct({"step": "skip_repeats"})) == ["Brush 5.00 EUR", "Brush 4.00 EUR", "Brush 6.00 EUR"]
+
+
+def test_every_offered_unit_is_understood(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"Name,Price\nTea,2\n")
+    for unit in UNIT.options:
+        (outcome,) = grid.correct({"setting-unit": unit}).rows[0].outcomes
+        assert len(list(outcome.details)) == 1, unit  # An unknown one would follow the price as a text.
+
+
+@pytest.mark.parametrize(
+    ("price", "currency"), [("Q.50", "GTQ"), ("5k", "ZMW"), ("Q5", "EUR"), ("5 not incl. VAT", "EUR")]
+)
+def test_unclear_price_is_refused(tmp_path: Path, price: str, currency: str) -> None:
+    view = upload(tmp_path, f"Name,Price\nTea,{price}\n".encode()).correct({"setting-currency": currency})
+    assert view.counts == {"refused": 1}
+
+
+@pytest.mark.parametrize("price", ["5 a kg", "5 for 6", "2 net", "5 coins/kg net"])
+def test_unit_is_not_offered_for_removal(tmp_path: Path, price: str) -> None:
+    view = upload(tmp_path, f"Name,Price\nTea,{price}\n".encode()).correct({})
+    assert [group.surplus_text for group in view.groups] == [""]
+
+
+def test_invalid_barcodes_and_backorders_are_reported(tmp_path: Path) -> None:
+    header = b"Handle,Title,Variant Price,Variant Barcode,Variant Inventory Qty,Variant Inventory Policy\n"
+    backorder, barcode = upload(tmp_path, header + b"tea,Tea,2,123,5,continue\n").correct({}).findings.notes
+    assert "sales stop" in str(backorder)
+    assert "not a valid GTIN" in str(barcode)
+
+
+def test_values_cast_doubt_on_a_heading(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Name,Price,ImgUrl,En stock ?\nTea,2,https://a.example/t.jpg,1\n").correct({})
+    assert view.doubts == {"imgurl": "image_urls", "en stock ?": "available"}
+
+
+def test_woocommerce_variation_needs_no_id(tmp_path: Path) -> None:
+    header = b"Type,SKU,Name,Published,Regular price,Parent,Attribute 1 name,Attribute 1 value(s)\n"
+    grid = upload(tmp_path, header + b"variable,C,Cap,1,5,,Size,S\nvariation,,Cap S,1,5,C,Size,S\n")
+    assert list_offers(grid.correct({})) == ["Cap - S 5.00 EUR"]
+    assert "only group variants" in str(grid.correct({"own_fields": "1"}).findings.questions[-1])

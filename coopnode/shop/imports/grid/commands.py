@@ -13,7 +13,7 @@ from coopnode.shop.imports.grid import recipes
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import Recipe, Step
 from coopnode.shop.imports.grid.shapes import stack_tables
-from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, GridTarget
+from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, GridTarget
 from coopnode.shop.imports.table_sources import AMOUNT
 
 MAX_STEPS = 1_000
@@ -100,6 +100,7 @@ def _parse_settings(recipe: Recipe, form: Mapping[str, str]) -> dict[str, str]:
     settings = {name: text[:_MAX_TEXT_CHARS] for name, text in {**recipe.settings, **posted}.items() if text}
     _require(CURRENCY.name not in settings or is_current_currency(settings[CURRENCY.name]))
     _require(DECIMAL.name not in settings or settings[DECIMAL.name] in DECIMAL.options)
+    _require(UNIT.name not in settings or settings[UNIT.name] in UNIT.options)
     return settings
 
 
@@ -128,6 +129,8 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
             return recipes.FillDown(parse_column())
         case "join":
             return recipes.JoinColumns(parse_column(), parse_column("other"))
+        case "keep_repeats" | "skip_repeats":
+            return recipes.ResolveRepeats(keep=form["step"] == "keep_repeats")
         case name:
             _require(name == "keep")
             return recipes.KeepDuplicates()

@@ -71,11 +71,17 @@ class JoinColumns(Struct, frozen=True, tag="join"):
 
 
 class KeepDuplicates(Struct, frozen=True, tag="keep"):
-    """Accept rows that the target would refuse as repeating an earlier one."""
+    """Accept rows that the target would refuse as conflicting with an earlier one."""
+
+
+class ResolveRepeats(Struct, frozen=True, tag="repeats"):
+    """Keep or skip all rows that say the same as an earlier one, however many a file has."""
+
+    keep: bool
 
 
 ColumnStep = ReplaceText | FillDown | JoinColumns
-Step = EditCell | SkipRows | ColumnStep | KeepDuplicates
+Step = EditCell | SkipRows | ColumnStep | KeepDuplicates | ResolveRepeats
 
 
 class Recipe(Struct, frozen=True, omit_defaults=True):
@@ -171,6 +177,8 @@ def describe_step(step: Step) -> Message:
             return Message("Join '{column}' and '{other}'", column=column, other=other)
         case KeepDuplicates():
             return Message("Keep both")
+        case ResolveRepeats(keep):
+            return Message("Keep repeated rows") if keep else Message("Skip repeated rows")
 
 
 def _identify_header(columns: Collection[str]) -> frozenset[str]:

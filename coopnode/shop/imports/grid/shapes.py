@@ -28,7 +28,7 @@ class StackedTable(TableSource):
         for position, indexes in enumerate(self.tables):
             for row in self.source.iter_raw_rows():
                 # A row with surplus cells is passed on whole, to be refused.
-                if isinstance(row, RawRow) and row.number > self.header_row and not any(row.cells[width:]):
+                if isinstance(row, RawRow) and row.number > self.header_row and not "".join(row.cells[width:]).strip():
                     cells = ["" if index is None or index >= len(row.cells) else row.cells[index] for index in indexes]
                     number = row.number + position * TABLE_ROWS
                     yield RawRow(number, number, number, cells + [""] * (width - len(cells)))

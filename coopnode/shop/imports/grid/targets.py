@@ -30,6 +30,8 @@ class RowOutcome(Struct):
     details: Iterable[Message | str] = ()
     """May be a generator, because few rows are shown."""
     is_duplicate: bool = False
+    is_repeat: bool = False
+    """It is a duplicate that says nothing new."""
 
 
 class Setting(Struct, frozen=True):
@@ -47,6 +49,8 @@ class Setting(Struct, frozen=True):
 
 CURRENCY = Setting("currency", Message("Currency"), {})
 DECIMAL = Setting("decimal", Message("Decimal separator"), {",": "1.234,56", ".": "1,234.56"})
+_MEASURES = ("kg", "100 g", "g", "t", "lb", "oz", "l", "100 ml", "hl", "gal", "m", "cm", "ft", "yd", "m²", "m³", "h")
+UNIT = Setting("unit", Message("Prices are per"), {"piece": Message("pc."), **{name: name for name in _MEASURES}})
 CODE_PAGE = Setting("code_page", Message("Character set"), CODE_PAGES)
 
 

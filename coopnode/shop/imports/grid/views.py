@@ -11,6 +11,7 @@ from itertools import islice
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
+from coopnode.common.units import find_unit
 from coopnode.shop.imports.grid.commands import DELIMITERS, MAX_SKIPPED_ROWS, get_header_choice
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.editor import Draft, GridEditor, propose_fields
@@ -63,6 +64,8 @@ class CauseGroup:
         """What to offer for replacement: the words around a number, but nothing that valid numbers have too."""
         match = _WORDED_NUMBER.fullmatch(self.faulty_cell)
         text = (match["after"] or match["before"]) if match else self.faulty_cell
+        if match and _may_state_amount(text):
+            return ""
         return text if text.strip("0123456789.,'+-() ") else ""
 
 
@@ -149,6 +152,12 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     view.groups = [group for group in view.groups if group.rows]
     view.rows = [rows[number] for number in on_page[:PAGE_ROWS] if number in rows]
     return view
+
+
+def _may_state_amount(text: str) -> bool:
+    """Return whether a number could mean something else without this text, as with "/kg" or "for 6"."""
+    aliases = set(map(find_unit, re.findall(r"\w+", text)))
+    return bool(re.search(r"[/\\\d]", text) or aliases - {None, find_unit("piece")})
 
 
 def _list_headings(table: CorrectedTable) -> tuple[str, ...]:

@@ -10,10 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from coopnode.common.i18n import Message
+from coopnode.common.text import slugify
 from coopnode.node.inventory.cell_escaping import split_list
 from coopnode.shop.imports.formats.importers.woocommerce_headers import is_full_export, translate_columns
 from coopnode.shop.imports.models import BadRow, ReadContext, RowResult
-from coopnode.shop.imports.product_rows import HIDDEN, NOT_PUBLISHED, RowRules, name_variant
+from coopnode.shop.imports.product_rows import HIDDEN, NOT_PUBLISHED, RowRules, get_options, name_variant
 from coopnode.shop.imports.table_formats import ApiRowParser, FieldTable, PreparedRow, TableFormat, inherit_cells
 from coopnode.shop.imports.table_sources import TableRow
 
@@ -93,7 +94,10 @@ def _prepare_row(row: TableRow, parents: dict[str, TableRow]) -> PreparedRow:
     cells = row.cells
     types = _get_types(row)
     if not row.get("sku") and not row.get("id"):
-        return row.to_bad_row(Message("has neither SKU nor ID"))
+        # A file written for WooCommerce's importer identifies a variation by its parent and options.
+        if "variation" not in types or not (options := get_options(row)):
+            return row.to_bad_row(Message("has neither SKU nor ID"))
+        cells["sku"] = slugify(row.get("parent"), *options.values())
     cells["sku"] = row.get("sku") or f"woo-{row.get('id')}"
     if "text" in cells:
         cells["text"] = cells["text"].replace("\\\\n", "\0").replace("\\n", "\n").replace("\0", "\\n")
