@@ -119,6 +119,7 @@ def build_tables(
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
         "payments": _sum_payments(filter(_is_buyers_payment, booked)),
         **_build_open_items(entries, get_party),
+        "member_balances": _sum_member_balances(entries),
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
@@ -159,6 +160,17 @@ def _build_open_items(
         "advances": _sum(Message("Advance payments and refunds due"), advances, "order party", _OPEN),
         "payables": _sum(Message("Trade payables"), payables, "party order invoice due", payable),
     }
+
+
+def _sum_member_balances(entries: Iterable[LedgerEntry]) -> ReportTable:
+    """Return what each member owes the co-op besides fees. The trial balance has only the sum."""
+    table = _sum(
+        Message("Owed by members (+) and to members (−), besides fees"),
+        (entry for entry in entries if entry.statement_month),
+        "party",
+        _Column(_OPEN.title, _DEBIT, (Account.MEMBERS,)),
+    )
+    return replace(table, rows=[row for row in table.rows if row.amounts[0].minor])
 
 
 def _build_trial_balance(entries: Iterable[LedgerEntry], first_day: date) -> ReportTable:

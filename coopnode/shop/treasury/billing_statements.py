@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import csv
 import io
+from collections import defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial
@@ -23,6 +24,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId, decode_head
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import statements
+from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
@@ -64,6 +66,36 @@ def load_statements(
     return statements.build_statements(accounts, booked, period.first)
 
 
+def find_unfunded_payouts(context: NodeContext, run: StatementRun) -> dict[tuple[bytes, str], bytes]:
+    """Return the payouts that must wait, by member ID and currency, each with a member who has to pay in first.
+
+    Only by voting for central billing does the co-op stand in for its members' debts. Without this rule, two members
+    could invent a collected order and have the treasury pay for it (protocol/spec/collecting.md, section 3).
+    """
+    if statements.is_central_billing_enabled(context.require_state().policy):
+        return {}
+    creditors = defaultdict(list)
+    for line in run.lines:
+        if line.billed.net_minor > 0:
+            creditors[line.buyer, line.currency].append((line.seller, line.currency))
+        elif line.billed.net_minor < 0:
+            creditors[line.seller, line.currency].append((line.buyer, line.currency))
+    due = {key: dict(statement.get_settlement_entries()) for key, statement in run.statements.items()}
+    awaited = {key: key[0] for key in due if JournalEntryKind.PAYMENT in due[key]}
+    pending = list(awaited)
+    while pending:  # A debt can pass through a member whose own statement nets to zero.
+        debtor = pending.pop()
+        for creditor in creditors[debtor]:
+            if creditor not in awaited:
+                awaited[creditor] = awaited[debtor]
+                pending.append(creditor)
+    return {
+        key: member_id
+        for key, member_id in awaited.items()
+        if JournalEntryKind.PAYOUT in due[key] and run.statements[key].outstanding_minor > 0
+    }
+
+
 def get_due_ms(billed_month: int) -> int:
     """Return when the statement for a month (YYYYMM) is due."""
     year, month = divmod(billed_month, 100)
@@ -77,7 +109,7 @@ def build_statement_report(
     """Return one member's billing statements, item by item, plus every member's totals."""
     run = load_statements(tx, context, period)
     catalog = CatalogReader(tx, context)
-    rows = _build_statement_views(run, catalog)
+    rows = _build_statement_views(context, run, catalog)
     account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
     month_or_year = period.last if period.first == period.last else period.last // 100
 
@@ -122,14 +154,17 @@ def export_statements_csv(tx: Transaction, context: NodeContext, period: Account
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     writer.writerow(("member", "name", "currency", *STATEMENT_AMOUNTS))
-    for row in _build_statement_views(load_statements(tx, context, period), CatalogReader(tx, context)):
+    for row in _build_statement_views(context, load_statements(tx, context, period), CatalogReader(tx, context)):
         amounts = (format_amount(getattr(row, name).minor, row.currency) for name in STATEMENT_AMOUNTS)
         writer.writerow((row.member, escape_csv_formula(row.member_name), row.currency, *amounts))
     return output.getvalue()
 
 
-def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[MemberStatementView]:
+def _build_statement_views(
+    context: NodeContext, run: StatementRun, catalog: CatalogReader
+) -> list[MemberStatementView]:
     """Return all billing statements, sorted by currency and member name."""
+    awaited = {key: catalog.get_member_name(debtor) for key, debtor in find_unfunded_payouts(context, run).items()}
     rows = [
         MemberStatementView(
             member=member_id.hex(),
@@ -144,6 +179,7 @@ def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[Me
             clawback=PriceSchema.from_minor(statement.clawback_minor, currency),
             balance=PriceSchema.from_minor(statement.balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
+            awaited_member_name=awaited.get((member_id, currency), ""),
         )
         for (member_id, currency), statement in run.statements.items()
     ]

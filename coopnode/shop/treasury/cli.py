@@ -102,6 +102,9 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         output.print_line()
         rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
         output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
+        for row in summary.members:
+            if row.awaited_member_name:
+                output.print_line(f"The payout to {row.member_name} waits until {row.awaited_member_name} has paid.")
     for trade in response.discrepancies:
         label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Discrepancy"
         output.print_line(

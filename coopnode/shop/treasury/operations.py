@@ -10,6 +10,7 @@ from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.governance.proposal_builder import resolve_member
@@ -22,7 +23,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import parse_account
@@ -72,6 +73,9 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
             raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
+        if entry.kind is journal.JournalEntryKind.PAYOUT:
+            run = billing_statements.load_statements(tx, context, AccountingPeriod(entry.month, entry.month))
+            _require_funded(tx, context, run, (entry.member_id or b"", entry.currency))
         remaining_minor = payouts.PayoutCheck(tx, context).get_remaining_minor(entry)
         if entry.amount_minor > remaining_minor:
             hint = Message("Check the amount, member, period and vote.")
@@ -84,6 +88,15 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
                 hint=hint,
             )
     return publish_journal_records(tx, context, dict(entry.record))
+
+
+def _require_funded(tx: Transaction, context: NodeContext, run: StatementRun, payee: tuple[bytes, str]) -> None:
+    if debtor := billing_statements.find_unfunded_payouts(context, run).get(payee):
+        raise InvalidInputError(
+            "{name} has not yet paid this money to the co-op. Record their payment first. If the payout has really "
+            "been made, record it as an excess payment.",
+            name=CatalogReader(tx, context).get_member_name(debtor),
+        )
 
 
 def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
@@ -194,6 +207,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     has_left = not context.require_state().is_member(member_id)  # this node may lack their sales
     if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
         raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
+    _require_funded(tx, context, run, (member_id, currency))
     if request.expected_minor not in (None, statement.outstanding_minor):
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."

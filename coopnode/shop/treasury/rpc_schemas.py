@@ -195,6 +195,8 @@ class MemberStatementView(NamedMember):
     """The part of `fee` that takes back a patronage refund."""
     balance: PriceSchema
     outstanding: PriceSchema
+    awaited_member_name: str
+    """A member who must pay their statement before this one is paid out, or ""."""
 
 
 class DetailedStatementView(MemberStatementView):
