@@ -62,7 +62,10 @@ class CollectingHistory:
             ("confirm_payment", {"amount_minor": 300, "method": "cash"}, 300),
         ]
         action, fields, moved_minor = self.rng.choice(steps)
-        self.coop.env.send_event(*self.rng.choice(list(cart.orders.items())), action, **fields)
+        seller, order = self.rng.choice(list(cart.orders.items()))
+        if action == "refund" and not self.coop.env.view_order(seller, order)["payment"]["is_collected"]:
+            moved_minor = -fields["amount_minor"]  # It exceeded the limit, so the seller handles its money.
+        self.coop.env.send_event(seller, order, action, **fields)
         self.paid_minor += moved_minor
 
     def remit(self, _cart: JointCart) -> None:
@@ -103,7 +106,11 @@ def test_random_history(tmp_path: Path, seed: int) -> None:
             coop.settle(month)
         books = [coop.ask_hledger(name, ALWAYS) for name in (*MEMBERS, COOP)]
         assert sum(row["Assets:Cash and bank"] + row["Assets:Treasury"] for row in books) == history.paid_minor
-        for account in ("Assets:Co-op clearing account", "Liabilities:Joint payments held", "Liabilities:Members"):
+        for account in ("Assets:Co-op clearing account", "Liabilities:Members"):
             assert [row[account] for row in books] == [0] * 4, account
+        # After a seller's long absence, a paid order waits for its buyer's approval.
+        payments = (coop.run("bert", schemas.GetJointPayment, reference=cart.reference) for cart in history.carts)
+        waiting_minor = sum(row["amount"]["minor"] for view in payments for row in view["orders"] if not row["number"])
+        assert [row["Liabilities:Joint payments held"] for row in books] == [0, -waiting_minor, 0, 0]
         assert list(map(coop.get_debt, SELLERS)) == [0, 0]
         assert [coop.export(name, "2027") for name in MEMBERS] == closed

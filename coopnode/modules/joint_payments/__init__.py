@@ -23,7 +23,7 @@ MODULE = Module(
         "hooks": ["list_obligations", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
-    policy_prefixes=(b"collecting/",),
     panels=["order_payment"],
     entry_panels=["payment_settings"],
+    collections=["collecting"],
 )

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from coopnode.modules.joint_payments import books
-from coopnode.modules.joint_payments.receipts import PaymentShare, plan_receipt
+from coopnode.modules.joint_payments.receipts import PaymentShare, find_oldest_funds, list_receipts, plan_receipt
 from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
@@ -41,7 +41,9 @@ from coopnode.shop.payments import joint, methods, providers, revocation, status
 from coopnode.shop.payments.references import derive_payment_reference
 
 MAX_REVISIONS = 200
-"""Keeps a seller who changes an order again and again from using up the messages that record the money."""
+"""Keeps changes of the orders from using up the messages that record the money."""
+MAX_REVISIONS_PER_ORDER = 50
+"""Leaves revisions for the other sellers if one changes an order again and again."""
 
 
 class CoveredOrder(NamedTuple):
@@ -123,12 +125,14 @@ def _iter_revision(
     """Yield a new quote if the amounts or the payment details have changed."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
     terms = (covered[0].order.request or {})["joint_payment"]
+    quotes = [event.body for event in status.iter_events(payment, OrderEventKind.QUOTE)]
+    frozen = _find_frozen_prices(quotes)
     lines = [
         QuoteLine(
             sku=row.thread_id.hex(),
             title=catalog.get_member_name(get_party_member_id(row.order.seller)),
             quantity=1,
-            unit_price_minor=row.share.claim_minor,
+            unit_price_minor=frozen.get(row.thread_id.hex(), row.share.claim_minor),
         )
         for row in covered
     ]
@@ -141,8 +145,19 @@ def _iter_revision(
         "payment_methods": [_build_method(mailbox, payment_id, payment, terms["method"])],
         "payment_reference": derive_payment_reference(payment_id),
     }
-    if quote != payment.quote and len([*status.iter_events(payment, OrderEventKind.QUOTE)]) < MAX_REVISIONS:
+    if quote != payment.quote and len(quotes) < MAX_REVISIONS:
         yield quote
+
+
+def _find_frozen_prices(quotes: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+    """Return, by SKU, the last price of each line that has used up its part of the revisions."""
+    prices: dict[str, int] = {}
+    changes = Counter[str]()
+    for quote in quotes:
+        for line in quote["lines"]:
+            changes[line["sku"]] += prices.get(line["sku"]) != line["unit_price_minor"]
+            prices[line["sku"]] = line["unit_price_minor"]
+    return {sku: price_minor for sku, price_minor in prices.items() if changes[sku] >= MAX_REVISIONS_PER_ORDER}
 
 
 def _build_method(mailbox: MessageBox, payment_id: bytes, payment: OrderState, name: str) -> QuotedPayment:
@@ -203,11 +218,23 @@ def _send_receipt(mailbox: MessageBox, payment: OrderState, covered: Sequence[Co
         return
     index, total_minor = planned
     order = covered[index].order
-    is_new_money = (total_minor > order.receipt_minor) == (transactions[-1].amount_minor > 0)
+    if total_minor > order.receipt_minor:
+        counted_minor = sum(row.share.receipt_minor for row in covered)
+        position, free_minor = find_oldest_funds([row.amount_minor for row in transactions], counted_minor)
+        total_minor = min(total_minor, order.receipt_minor + free_minor)
+        # Money that moves between orders reaches the second no sooner than it leaves the first.
+        freed_ms = [
+            receipt.paid_ms for row in covered for receipt in list_receipts(row.order) if receipt.amount_minor < 0
+        ]
+        paid_ms = max([transactions[position].paid_ms, *freed_ms])
+    elif transactions[-1].amount_minor < 0:
+        paid_ms = transactions[-1].paid_ms
+    else:
+        paid_ms = mailbox.context.env.now_ms()
     body: EventBody = {
         "event": OrderEventKind.PAYMENT_RECEIPT.value,
         "total_minor": total_minor,
-        "paid_ms": transactions[-1].paid_ms if is_new_money else mailbox.context.env.now_ms(),
+        "paid_ms": paid_ms,
         "transactions": [list(row) for row in transactions[:MAX_RECEIPT_TRANSACTIONS]],
     }
     _try_send(mailbox, order, OrderSide.BUYER, body)

@@ -1,4 +1,4 @@
-"""A seller's licenses to collect, and a collector's consent to use one. Both are public `policy` records."""
+"""A seller's licenses to collect, and a collector's consent to use one. Both are public `collecting` records."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from coopnode.node.state import destinations, own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 
+COLLECTING = "collecting"
 LICENSE_KIND = "collecting_license"
 CONSENT_KIND = "collecting_consent"
 _SAVED_KEY = "collecting_licenses"
@@ -37,11 +37,19 @@ def find_license(tx: Transaction, context: NodeContext, seller: bytes, collector
     state = context.require_state()
     if not (state.can_sell(seller) and state.can_sell(collector)):
         return None
-    record = SellerTerms(tx, context, seller).read_record(POLICY, _get_key("license", collector))
+    record = SellerTerms(tx, context, seller).read_record(COLLECTING, _get_key("license", collector))
     try:
-        return msgspec.convert(record, CollectingLicense) if record and record["kind"] == LICENSE_KIND else None
+        return msgspec.convert(record, CollectingLicense) if record and record.get("kind") == LICENSE_KIND else None
     except msgspec.ValidationError:
         return None
+
+
+def list_candidates(tx: Transaction, context: NodeContext) -> set[tuple[bytes, bytes]]:
+    """Return the (seller, collector) pairs with this member for which `find_license` may find one."""
+    own_keys = own_records.get_own_records(tx, context, COLLECTING)
+    collectors = (other for other in context.require_state().current if _get_key("license", other) in own_keys)
+    sellers = tx.catalogs.get_collection_roots(COLLECTING)
+    return {(context.member_id, other) for other in collectors} | {(other, context.member_id) for other in sellers}
 
 
 def is_honored(tx: Transaction, collector: bytes, terms: CollectingLicense) -> bool:
@@ -55,18 +63,18 @@ def set_license(tx: Transaction, context: NodeContext, collector: bytes, terms: 
     saved = {**_load_saved(tx), collector.hex(): terms}
     tx.meta.set(_SAVED_KEY, msgspec.json.encode({member: value for member, value in saved.items() if value}))
     record = None if terms is None else {"kind": LICENSE_KIND, **msgspec.structs.asdict(terms)}
-    own_records.publish_records(tx, context, [(POLICY, _get_key("license", collector), record)])
+    own_records.publish_records(tx, context, [(COLLECTING, _get_key("license", collector), record)])
 
 
 def has_consent(tx: Transaction, context: NodeContext, seller: bytes, collector: bytes) -> bool:
     """Return whether a member has agreed to collect for a seller."""
-    return SellerTerms(tx, context, collector).read_record(POLICY, _get_key("consent", seller)) is not None
+    return SellerTerms(tx, context, collector).read_record(COLLECTING, _get_key("consent", seller)) is not None
 
 
 def set_consent(tx: Transaction, context: NodeContext, seller: bytes, *, is_given: bool) -> None:
     """Start or stop offering to collect for a seller."""
     record = {"kind": CONSENT_KIND} if is_given else None
-    own_records.publish_records(tx, context, [(POLICY, _get_key("consent", seller), record)])
+    own_records.publish_records(tx, context, [(COLLECTING, _get_key("consent", seller), record)])
 
 
 @destinations.list_destinations.implement
@@ -90,4 +98,4 @@ def _get_destination_key(collector: str, terms: CollectingLicense) -> Destinatio
 
 
 def _get_key(name: str, member_id: bytes) -> bytes:
-    return f"collecting/{name}/{member_id.hex()}".encode()
+    return f"{name}/{member_id.hex()}".encode()

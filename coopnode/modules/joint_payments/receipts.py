@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from coopnode.protocol.durations import DAY_MS
@@ -65,3 +66,13 @@ def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, 
         if share.takes_receipts and share.receipt_minor < share.claim_minor and free_minor > 0:
             return index, min(share.claim_minor, share.receipt_minor + free_minor)
     return None
+
+
+def find_oldest_funds(amounts_minor: Sequence[int], counted_minor: int) -> tuple[int, int]:
+    """Return the index of the first payment that receipts and refunds have not used up, and what is left of it.
+
+    *amounts_minor* are the payments and, negative, the refunds. Their sum must exceed *counted_minor*.
+    """
+    balances = list(accumulate(amounts_minor))
+    first = 1 + max((index for index, minor in enumerate(balances) if minor <= counted_minor), default=-1)
+    return first, min(balances[first:]) - counted_minor

@@ -25,8 +25,7 @@ def list_accounts(tx: Transaction, context: NodeContext) -> list[CollectingAccou
     own_id = context.member_id
     licensed = {
         CollectingAccount(*pair, terms.currency): terms
-        for other in context.require_state().current
-        for pair in ((own_id, other), (other, own_id))
+        for pair in licenses.list_candidates(tx, context)
         if (terms := licenses.find_license(tx, context, *pair))
     }
     table = tx.table(CollectingTable)

@@ -106,6 +106,7 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
         ("brand", f"b{{}}/{now_ms}", named),
         ("brand-license", f"b{{}}/{now_ms}", {"skus": [SKU], "guide": "g0", **until}),
         ("guide-confirmation", sha256(b"g0").hexdigest(), {"version_ms": now_ms}),
+        ("collecting", f"license/{other_id.hex()}", {"kind": "collecting_license", "limit_minor": 9, **money}),
         ("promotion", sha256(_CAMPAIGN).hexdigest()[:32], {"content": _CAMPAIGN, "discount_key": bytes(32)}),
     ]
 

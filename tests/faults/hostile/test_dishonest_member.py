@@ -12,6 +12,7 @@ import pytest
 
 from coopnode.common.features import get_index
 from coopnode.modules.guides.confirmations import GUIDE_CONFIRMATION
+from coopnode.modules.joint_payments.licenses import COLLECTING
 from coopnode.modules.marketing.promotions import PROMOTION
 from coopnode.node.catalog.forwarded_searches import AnySearch
 from coopnode.node.catalog.search_service import SearchService
@@ -39,6 +40,7 @@ def test_every_type_has_a_valid_seed() -> None:
         *office_records._SCHEMAS,
         GUIDE_CONFIRMATION,
         PROMOTION,
+        COLLECTING,
     }
     assert seeds.load_statements().keys() == STATEMENT_SCHEMAS.keys()
     assert seeds.load_wire_messages().keys() == MESSAGE_TYPES.keys()

@@ -115,6 +115,7 @@ class CollectingCoop(TradingYear):
 
     def settle(self, month: str) -> None:
         publish_all_accounts(self.env.post)
-        for name in ("bert", *SELLERS):
-            if any(row["outstanding"]["minor"] for row in self.run(name, GetStatement, period=month)["statements"]):
-                self.run("cara", MarkStatementPaid, member=name, period=month)
+        for summary in self.run("cara", GetStatement, period=month)["currencies"]:
+            for row in sorted(summary["members"], key=lambda row: row["outstanding"]["minor"]):
+                if row["outstanding"]["minor"]:
+                    self.run("cara", MarkStatementPaid, member=row["member_name"], period=month)

@@ -8,13 +8,14 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.books.rpc_schemas import GetBookReport
+from coopnode.modules.joint_payments import collector, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
-from coopnode.modules.joint_payments import seller
 from coopnode.shop.cart import checkout
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from coopnode.shop.treasury.rpc_schemas import GetStatement
+from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry
 from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop
 from tests.modules.stripe.card_shop import CardShop
@@ -184,3 +185,42 @@ async def test_one_card_payment_and_its_refund(coop: CollectingCoop, monkeypatch
         assert coop.get_balance(cart) == -2_380, "until Stripe has confirmed it"
         await shop.poll()
         assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refunded", "paid"], 0)
+
+
+def test_treasury_pays_a_seller_only_after_the_collector_has_paid_in(coop: CollectingCoop) -> None:
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    publish_all_accounts(coop.env.post)
+    tables = coop.run("cara", GetBookReport, period="2027-12", coop=True)["tables"]
+    balances = {row["labels"][0]: row["amounts"][0]["minor"] for row in tables["member_balances"]["rows"]}
+    assert balances == {"anna": -2_380, "bert": 2_380}
+    assert coop.run("anna", GetStatement, period="2027-12")["statements"][0]["awaited_member_name"] == "bert"
+    with pytest.raises(InvalidInputError, match="bert has not yet paid"):
+        coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
+    with pytest.raises(InvalidInputError, match="bert has not yet paid"):
+        coop.run("cara", RecordJournalEntry, kind="payout", amount="1", member="anna", period="2027-12")
+    coop.settle("2027-12")
+    assert coop.get_debt("anna") == 0
+
+
+def test_seller_who_keeps_changing_an_order_does_not_hide_anothers_refund(
+    coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(collector, "MAX_REVISIONS", 7)
+    monkeypatch.setattr(collector, "MAX_REVISIONS_PER_ORDER", 3)
+    cart = coop.check_out(anna=2, cara=1)
+    coop.import_transfer(cart, 3_570)
+    for _ in range(7):
+        coop.env.send_event("anna", cart.orders["anna"], "confirm_payment", amount_minor=1, method="cash")
+    before_minor = coop.get_balance(cart)
+    coop.env.send_event("cara", cart.orders["cara"], "cancel")
+    assert coop.get_balance(cart) == before_minor - 1_190
+
+
+def test_receipts_for_a_returning_seller_have_the_dates_of_the_payments(coop: CollectingCoop) -> None:
+    coop.env.net.offline.add("anna")
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 2_000, "2027-11-30")
+    coop.import_transfer(cart, 1_570, "2027-12-01")
+    coop.switch_on("anna")
+    (row,) = coop.run("anna", GetBookReport, period="2027-11")["tables"]["payments"]["rows"]
+    assert row["amounts"][0]["minor"] == 2_000 - 1_190
