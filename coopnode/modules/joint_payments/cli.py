@@ -40,7 +40,7 @@ def _print_list(result: schemas.JointPaymentList) -> None:
         for row in result.accounts
     )
     output.print_table(
-        ("collector", "seller", "license", ">limit", ">collector owes", ">buyers owe"),
+        ("collector", "seller", "license", ">limit", ">not yet paid to seller", ">buyers owe"),
         accounts,
         empty="No licenses yet. Grant one with `coopnode payment joint license`.",
     )
@@ -99,7 +99,7 @@ add_operation(
 add_operation(
     joint,
     schemas.ConfirmRemittance,
-    "Recorded. The collector owes {result.text}.",
+    "Recorded. Not yet paid to the seller: {result.text}.",
     "coopnode payment joint received 'Farm Shop' 250",
     broadcast=True,
 )
