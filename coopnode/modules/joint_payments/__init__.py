@@ -6,6 +6,8 @@ See protocol/spec/collecting.md, and `shop.payments.joint` for how a joint payme
 from coopnode.common.features import MenuEntry, Module
 from coopnode.common.i18n import Message
 
+NOBODY_COLLECTS = Message("You can no longer pay in person. Contact this shop to arrange the payment.")
+
 MODULE = Module(
     __name__,
     title=Message("Joint payments"),
@@ -23,6 +25,7 @@ MODULE = Module(
         "hooks": ["list_obligations", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
+    order_texts=[NOBODY_COLLECTS],
     panels=["order_payment"],
     entry_panels=["payment_settings"],
     collections=["collecting"],

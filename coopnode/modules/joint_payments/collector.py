@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from coopnode.modules.joint_payments import books
+from coopnode.modules.joint_payments import NOBODY_COLLECTS, books
 from coopnode.modules.joint_payments.receipts import PaymentShare, find_oldest_funds, list_receipts, plan_receipt
 from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -31,9 +31,11 @@ from coopnode.protocol.orders.events import (
 )
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.buyers.guests.expiry import get_shown_status
+from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
 from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
-from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.loading import get_carrier_id, reduce_thread
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.sending import send_event
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -44,6 +46,7 @@ MAX_REVISIONS = 200
 """Keeps changes of the orders from using up the messages that record the money."""
 MAX_REVISIONS_PER_ORDER = 50
 """Leaves revisions for the other sellers if one changes an order again and again."""
+_IN_PERSON_KINDS = frozenset({status.DOOR, PaymentKind.PICKUP.value})
 
 
 class CoveredOrder(NamedTuple):
@@ -142,7 +145,7 @@ def _iter_revision(
         "lines": lines,
         "shipping_methods": [{"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": 0}],
         "until_ms": 0,
-        "payment_methods": [_build_method(mailbox, payment_id, payment, terms["method"])],
+        "payment_methods": [_build_method(mailbox, payment_id, payment, covered)],
         "payment_reference": derive_payment_reference(payment_id),
     }
     if quote != payment.quote and len(quotes) < MAX_REVISIONS:
@@ -160,7 +163,48 @@ def _find_frozen_prices(quotes: Sequence[Mapping[str, Any]]) -> dict[str, int]:
     return {sku: price_minor for sku, price_minor in prices.items() if changes[sku] >= MAX_REVISIONS_PER_ORDER}
 
 
-def _build_method(mailbox: MessageBox, payment_id: bytes, payment: OrderState, name: str) -> QuotedPayment:
+def _build_method(
+    mailbox: MessageBox, payment_id: bytes, payment: OrderState, covered: Sequence[CoveredOrder]
+) -> QuotedPayment:
+    """Return the method that the buyer chose, or another if they were to pay at a handover that was canceled."""
+    terms = (covered[0].order.request or {})["joint_payment"]
+    chosen = _build_chosen_method(mailbox, payment_id, payment, terms["method"])
+    handovers = set(_iter_handovers(mailbox.context.member_id, covered))
+    if payment.payment_method is not None and payment.payment_method["name"] != terms["method"]:
+        return _build_fallback(mailbox, terms["currency"], handovers)
+    is_impossible = status.get_method_kind(chosen) in _IN_PERSON_KINDS - handovers
+    is_open = sum(row.share.claim_minor for row in covered) > payment.paid_minor - payment.refunded_minor
+    is_complete = len(covered) >= terms["order_count"]  # They are indexed one by one.
+    return (
+        _build_fallback(mailbox, terms["currency"], handovers) if is_impossible and is_open and is_complete else chosen
+    )
+
+
+def _iter_handovers(member_id: bytes, covered: Sequence[CoveredOrder]) -> Iterator[str]:
+    """Yield the kinds of payment in person that the collector's own orders allow."""
+    for order in (row.order for row in covered if get_party_member_id(row.order.seller) == member_id):
+        if get_shown_status(order) in (OrderStatus.REJECTED, OrderStatus.CANCELED) or get_carrier_id(order):
+            continue
+        if order.shipping_method is None:  # not decided yet
+            yield from _IN_PERSON_KINDS
+        elif order.is_collected and order.shipping_method["kind"] != ShippingKind.NONE:
+            yield PaymentKind.PICKUP if order.shipping_method["kind"] == ShippingKind.PICKUP else status.DOOR
+
+
+def _build_fallback(mailbox: MessageBox, currency: str, handovers: set[str]) -> QuotedPayment:
+    """Return a method for another handover, or else one with a bank account, or else ask the buyer to get in touch."""
+    own_methods = methods.list_own_methods(mailbox.tx, mailbox.context)
+    own_methods = methods.filter_methods(own_methods, currency, is_guest=True, can_collect=True)
+    offers = [methods.build_confirmed_offer(mailbox.tx, mailbox.context, method) for method in own_methods]
+    usable = [offer for offer in offers if status.get_method_kind(offer) in handovers]
+    usable += [
+        offer for offer in offers if status.get_method_kind(offer) not in _IN_PERSON_KINDS and read_account(offer)
+    ]
+    transfer = PaymentKind.TRANSFER.value
+    return usable[0] if usable else {"name": transfer, "kind": transfer, "text": NOBODY_COLLECTS.id}
+
+
+def _build_chosen_method(mailbox: MessageBox, payment_id: bytes, payment: OrderState, name: str) -> QuotedPayment:
     for method in methods.list_own_methods(mailbox.tx, mailbox.context):
         if method.name == name:
             return methods.build_confirmed_offer(mailbox.tx, mailbox.context, method)

@@ -5,7 +5,6 @@ from coopnode.common.i18n import Message
 
 NOTHING_TO_COLLECT = Message("There is nothing left to pick up.")
 STOP_DROPPED = Message("The delivery costs less because an order on the route was canceled.")
-CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.")
 
 MODULE = Module(
     __name__,
@@ -24,7 +23,7 @@ MODULE = Module(
         "consolidation": ["consolidate_cart"],
     },
     order_fields=["stops"],
-    order_texts=[NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED],
+    order_texts=[NOTHING_TO_COLLECT, STOP_DROPPED],
     panels=["order_stops"],
     policy_prefixes=(b"pickup-route/",),
 )

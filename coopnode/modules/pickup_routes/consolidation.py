@@ -30,6 +30,9 @@ from coopnode.shop.cart import estimate as cart_estimate
 from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema, PickupStopSchema
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.shipping.delivery_days import list_offered_days
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 
 MAX_CANDIDATE_MEMBERS = 100
 """Members considered, nearest first."""
@@ -58,7 +61,12 @@ def consolidate_cart(
     best = find_best_consolidation(tx, context, estimates, destination, locations)
     if best is None:
         return None
-    return ConsolidatedCart(build_consolidation_view(best, catalog), apply_consolidation(estimates, best))
+    parts = apply_consolidation(estimates, best)
+    pickup_days = (part.fixed_days.get(PICKUP_METHOD_NAME) for part in parts if part.collector_id)
+    earliest = max((days.dates[0] for days in pickup_days if days and days.dates), default="")
+    terms = best.route.terms
+    offered = list_offered_days(SellerTerms(tx, context, terms.member_id), earliest).get(terms.name)
+    return ConsolidatedCart(build_consolidation_view(best, catalog, earliest, offered), parts)
 
 
 def find_best_consolidation(
@@ -116,7 +124,9 @@ def apply_consolidation(
     )
 
 
-def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: CatalogReader) -> ConsolidatedDeliverySchema:
+def build_consolidation_view(
+    consolidation: ConsolidatedDelivery, catalog: CatalogReader, earliest_date: str, days: DeliveryDaysSchema | None
+) -> ConsolidatedDeliverySchema:
     """Return a consolidated delivery as the API and the cart page show it."""
     route = consolidation.route
     currency = consolidation.route.terms.currency
@@ -127,6 +137,8 @@ def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: Catal
         cost=PriceSchema.from_minor(route.cost_minor, currency),
         savings=PriceSchema.from_minor(route.saved_minor, currency),
         distance_m=route.meters,
+        earliest_date=earliest_date,
+        delivery_days=days,
         stops=tuple(
             PickupStopSchema(
                 member=member_id.hex(),

@@ -8,9 +8,9 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.modules.pickup_routes.route_tracking import is_route
-from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.shipping_terms import PICKUP_ROUTE_KIND
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext

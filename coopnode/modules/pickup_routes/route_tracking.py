@@ -6,7 +6,9 @@ price and the status. These functions depend on state alone and are safe to repe
 
 from __future__ import annotations
 
-from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, STOP_DROPPED, service
+from msgspec.structs import replace
+
+from coopnode.modules.pickup_routes import NOTHING_TO_COLLECT, STOP_DROPPED, service
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -14,16 +16,23 @@ from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party
 from coopnode.protocol.orders.bodies import EventBody, PickupReport, RequestBody
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, PickupStatus, ShipmentStatus
+from coopnode.protocol.orders.events import (
+    ORDER_MESSAGE_KIND,
+    OrderEventKind,
+    PickupStatus,
+    ShipmentStatus,
+    ShippingKind,
+)
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.orders import buyer_automation, loading
 from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.shipping.order_days import get_delivery_day
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
+from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
@@ -51,32 +60,58 @@ def order_route(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     ]
     if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
         return  # called again when the last one responds
-    ready = {row.member_id for row in sibling_orders if row.number and row.status != OrderStatus.CANCELED}
+    accepted = (row for row in sibling_orders if row.number and row.status != OrderStatus.CANCELED)
+    states = (loading.reduce_thread(load_thread(mailbox.tx, row.thread_id)) for row in accepted)
+    ready = {
+        get_party_member_id(stop.seller)
+        for stop in states
+        if stop and (stop.shipping_method or {})["kind"] == ShippingKind.PICKUP  # not what the seller delivers
+    }
     stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
     if len(stops) == len(order.request["stops"]):
-        buyer_automation.place_order(mailbox, thread_id, order, method_index)
+        buyer_automation.place_order(
+            mailbox, thread_id, order, method_index, _choose_day(mailbox.tx, thread_id, order, method_index)
+        )
     elif stops:
         _send(mailbox, thread_id, order, {**order.request, "stops": stops})
     else:
         _send(mailbox, thread_id, order, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT.id})
 
 
+def _choose_day(tx: Transaction, thread_id: bytes, route: OrderState, method_index: int) -> EventBody:
+    """Return the field for the first day, from the requested one, by which all goods can be picked up; or {}."""
+    offered = get_quoted_days(route.quote, method_index)
+    if offered is None:
+        return {}
+    pickup_days = (get_delivery_day(stop)[0] for stop in _load_stop_orders(tx, thread_id, route).values())
+    earliest = max([(route.request or {}).get("delivery_date", ""), *pickup_days])
+    return {"delivery_date": next((day for day in offered.dates if day >= earliest), offered.dates[-1])}
+
+
 def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
     """As the buyer, tell the carrier what has changed at the stops, and cancel the delivery if none is left."""
-    stops = _load_stop_orders(mailbox.tx, thread_id, route)
     if route.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
-        body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED.id}
-        for stop_id, stop in stops.items():
-            is_told = any(event.body == body for event in stop.history)
-            if not is_told and _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY):
-                _send(mailbox, stop_id, stop, body)
-    if route.status not in _ACTIVE or not stops:
+        _release_stops(mailbox, thread_id, route)
+    if route.status not in _ACTIVE or not (stops := _load_stop_orders(mailbox.tx, thread_id, route)):
         return
     pickups = [_describe_stop(stop) for stop in stops.values()]
     if route.status is not OrderStatus.SHIPPED and all(row["status"] == PickupStatus.CANCELED for row in pickups):
         _send(mailbox, thread_id, route, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT.id})
     elif [pickups] != list_pickup_reports(route)[-1:]:
         _send(mailbox, thread_id, route, {"event": OrderEventKind.UPDATE_PICKUPS.value, "pickups": pickups})
+
+
+def _release_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
+    """Turn the orders that have lost their delivery into ordinary pickups, including those not yet placed."""
+    carrier_id = get_party_member_id(route.seller)
+    orders = mailbox.tx.table(OrderTable)
+    for row in _list_siblings(mailbox.tx, thread_id, route):
+        limit = orders.get_price_limit(row.thread_id)
+        if limit is not None and limit.collector_id == carrier_id:
+            orders.save_price_limit(replace(limit, collector_id=None))
+    for stop_id, stop in _load_stop_orders(mailbox.tx, thread_id, route).items():
+        if loading.get_carrier_id(stop) and _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY):
+            _send(mailbox, stop_id, stop, {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED})
 
 
 def build_carrier_event(tx: Transaction, context: NodeContext, route: OrderState) -> EventBody | None:
@@ -119,10 +154,14 @@ def _compute_reduced_price(tx: Transaction, context: NodeContext, route: OrderSt
     return max(0, agreed_minor - int(before[0]["unit_price_minor"]) + int(after[0]["unit_price_minor"]))
 
 
+def _list_siblings(tx: Transaction, thread_id: bytes, route: OrderState) -> list[OrderRow]:
+    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE if is_guest_party(route.buyer) else "buyer")
+    return tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
+
+
 def _load_stop_orders(tx: Transaction, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
     """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
-    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE if is_guest_party(route.buyer) else "buyer")
-    siblings = tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
+    siblings = _list_siblings(tx, thread_id, route)
     stops = {}
     for member_id, _ in (route.request or {})["stops"]:
         for sibling in siblings:

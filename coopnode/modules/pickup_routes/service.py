@@ -12,6 +12,8 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.common.distances import GeoPointE7, estimate_travel_matrix
+from coopnode.common.i18n import _, parse_locale, use_locale
+from coopnode.node.catalog.shipping_terms import PICKUP_ROUTE_KIND
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol import allocation
@@ -23,7 +25,6 @@ from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBo
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
 from coopnode.shop.orders.quotes import UNKNOWN_SKU, QuoteDraft
 
-PICKUP_ROUTE_KIND = "pickup_route"
 RecordBody = dict[str, Any]
 
 
@@ -55,7 +56,7 @@ class PickupRouteTerms(Struct, frozen=True):
             return False
         if "within_m" not in record:
             return True
-        (distances, *_) = estimate_travel_matrix([self.start, *locations], detour=1).distances_m
+        (distances, *_others) = estimate_travel_matrix([self.start, *locations], detour=1).distances_m
         return max(distances) <= int(record["within_m"])
 
 
@@ -167,7 +168,8 @@ def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBo
     if not terms.can_serve([*locations, buyer], sum(stops.values()), request.get("country", "")):
         return QuoteDraft("", (), ((name, UNKNOWN_SKU),), ())
     cost_minor = terms.compute_cost(len(stops), find_shortest_route(terms.start, locations, buyer)[0])
-    title = f"{name}: {', '.join(profile['name'] for profile in profiles.values())}"
+    with use_locale(parse_locale(request.get("language", ""))):  # A title cannot change, so it names no stops.
+        title = _("Combined delivery: {name}", name=name)
     line: QuoteLine = {
         "sku": name,
         "title": title[: MAX_TITLE_BYTES // 4],

@@ -19,6 +19,7 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
 
+PICKUP_ROUTE_KIND = "pickup_route"
 SHIPPING_KIND = "shipping"
 NO_PICKUP_KEY = b"no_pickup"
 """The key of the policy with which a seller turns pickup off."""

@@ -30,7 +30,7 @@ from coopnode.shop.payments.schemas import (
     PaymentMethodName,
     PaymentOptionSchema,
 )
-from coopnode.shop.shipping.schemas import ShippingMethodName, ShippingOptionSchema
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingMethodName, ShippingOptionSchema
 
 
 class CartItemInput(OrderItemInput, frozen=True, kw_only=True):
@@ -141,6 +141,8 @@ class ConsolidatedDeliverySchema(ApiResponse, frozen=True, kw_only=True):
     savings: Annotated[PriceSchema, describe_field("Savings compared with separate shipments.")]
     distance_m: Count
     stops: tuple[PickupStopSchema, ...]
+    earliest_date: Annotated[str, describe_field("The first day that the stops' pickup days allow, or empty.")] = ""
+    delivery_days: Annotated[DeliveryDaysSchema | None, describe_field("Null if the route has no fixed days.")] = None
 
 
 class CartEstimateResponse(ApiResponse, frozen=True, kw_only=True):

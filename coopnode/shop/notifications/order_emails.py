@@ -34,7 +34,7 @@ from coopnode.shop.notifications.tables.notifications import NotificationRow
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
-from coopnode.shop.orders.descriptions import get_next_action_label, get_status_label
+from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, get_next_action_label, get_status_label
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
@@ -141,14 +141,16 @@ def _describe_details(order: OrderView, event: OrderEvent) -> Iterator[str]:
         rows = {
             _("Carrier"): body.get("carrier"),
             _("Tracking"): body.get("tracking_number"),
-            _("Location"): body.get("location"),
+            _("Location"): "" if order.collector else body.get("location"),
         }
         yield from (format_row(label, value) for label, value in rows.items() if value)
 
 
 def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailSection:
     label = _("View your order")
-    if order.next_action in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.PLACE_ORDER):
+    if order.is_combined_delivery and order.display_status in ("awaiting_stops", *_FAILED_STATUSES):
+        advice = _describe_acceptance(order)
+    elif order.next_action in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.PLACE_ORDER):
         advice = _("The seller is waiting for your answer.")
         label = get_next_action_label(order.next_action)
     elif event_kind == OrderEventKind.COMMENT:
@@ -160,7 +162,7 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
         advice = _describe_acceptance(order)
     elif order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER:
         advice = _("Please pay using the details below.")
-    elif order.display_status == "ready" and not order.collector:
+    elif order.display_status == "ready":
         advice = _("Give your order number when you pick it up.")
     else:
         advice = _("Any questions? Write to the shop on your order page.")
@@ -182,7 +184,11 @@ def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
 
 def _describe_acceptance(order: OrderView) -> str:
     if order.status in _FAILED_STATUSES:
+        if order.is_combined_delivery:
+            return GOODS_STAY_ORDERED.translate()
         return _("Nothing will be shipped and there is nothing to pay.")
+    if order.display_status == "awaiting_stops":
+        return _("This order will be placed automatically once all other sellers have confirmed.")
     if order.status == OrderStatus.QUOTED:
         return _("This order is not placed yet. Review it on your order page.")
     if order.status in _UNACCEPTED_STATUSES:
@@ -264,7 +270,9 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
     """Yield when and where the goods are handed over, and how they are paid."""
     if order.status in _FAILED_STATUSES:
         return
-    if (method := order.shipping_method) is not None:
+    if order.collector and order.side == OrderSide.BUYER:
+        yield EmailSection(_("Delivery"), [_("{name} will deliver it to you.", name=order.collector_name)])
+    elif (method := order.shipping_method) is not None:
         is_pickup = method.kind == "pickup"
         lines = method.location.splitlines()
         if order.delivery_date:

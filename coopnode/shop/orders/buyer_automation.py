@@ -29,6 +29,7 @@ from coopnode.protocol.orders.customers import sign_company_proof
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
+from coopnode.protocol.orders.payments import select_payment_method
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
@@ -272,7 +273,7 @@ def find_payment_problem(order: OrderState, authorization: PriceLimitRow) -> Mes
     """Return why a quote cannot be ordered with the payment method that the buyer asked for, if so."""
     if order.quote is None or not authorization.payment_method:
         return None
-    index = find_shipping_method(order, authorization.shipping_method, can_ship=_has_shipping_address(authorization))
+    index = _find_requested_method(order, authorization)
     if index is not None:
         try:
             _choose_payment_method(order.quote, {"shipping_method": index}, authorization)
@@ -299,9 +300,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
         return None
     if list_changed_goods(order, authorization) or order.quote.get("legal") != order.request.get("legal"):
         return None
-    method_index = find_shipping_method(
-        order, authorization.shipping_method, can_ship=_has_shipping_address(authorization)
-    )
+    method_index = _find_requested_method(order, authorization)
     if method_index is None or order.currency != authorization.currency:
         return None
     try:
@@ -312,6 +311,38 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     days = order.quote["payment_methods"][choice["payment_method"]].get("due_days", 0) if choice else 0
     is_within_limit = compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
     return method_index if is_within_limit and days >= authorization.min_payment_days else None
+
+
+def _find_requested_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
+    can_ship = _has_shipping_address(authorization) and authorization.collector_id is None
+    return find_shipping_method(order, authorization.shipping_method, can_ship=can_ship)
+
+
+def find_selected_method(order: OrderState, authorization: PriceLimitRow | None) -> int | None:
+    """Return the index of the shipping method that the buyer chose earlier: 0 if none, and None if it is gone."""
+    if order.quote is None or authorization is None:
+        return 0
+    if authorization.shipping_method and authorization.collector_id is None:
+        return find_shipping_method(order, authorization.shipping_method)
+    return _find_requested_method(order, authorization) if authorization.max_total_minor >= 0 else 0
+
+
+def find_selected_payment(order: OrderState, authorization: PriceLimitRow | None) -> int | None:
+    """Return the index of the payment method that applies unless the buyer chooses again, or None if they must."""
+    placement: EventBody = {"shipping_method": find_selected_method(order, authorization) or 0}
+    try:
+        return _choose_payment_method(order.quote or {}, placement, authorization).get("payment_method")
+    except InvalidInputError:
+        return None
+
+
+def choose_shipping_method(tx: Transaction, thread_id: bytes, order: OrderState, fields: Mapping[str, Any]) -> int:
+    """Return the method that a buyer's approval names, or else their earlier choice. Raises InvalidInputError."""
+    selected = find_selected_method(order, tx.table(OrderTable).get_price_limit(thread_id))
+    index: int | None = fields.get("shipping_method", selected)
+    if index is None:
+        raise InvalidInputError("Your delivery method is no longer offered. Choose another.")
+    return index
 
 
 def list_changed_goods(order: OrderState, authorization: PriceLimitRow | None) -> list[Message]:
@@ -378,6 +409,8 @@ def place_order(
     events.parse_event_kind(body)
     if authorization is not None and authorization.collector_id is not None:
         body["collector"] = authorization.collector_id
+    if "collector" in body and method["kind"] not in events.KINDS_WITHOUT_ADDRESS:
+        raise InvalidInputError("These goods are part of a combined delivery. Cancel it to have them sent separately.")
     body |= _choose_payment_method(order.quote, body, authorization)
     if day := delivery_days.choose_date(order, method_index, str(body.pop("delivery_date", ""))):
         body["delivery_date"] = day
@@ -388,7 +421,20 @@ def place_order(
         private.pop("shipping_address", None)
     elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax
         private.setdefault("billing_address", private.pop("shipping_address"))
+    if authorization is not None and extra_fields is not None:
+        _remember_choices(mailbox.tx, authorization, order.quote, body)
     return sending.send_event(mailbox, order, OrderSide.BUYER, body, private or None)
+
+
+def _remember_choices(tx: Transaction, authorization: PriceLimitRow, quote: QuoteBody, placement: EventBody) -> None:
+    """Keep what the buyer has chosen by hand, in case the seller answers with yet another quote."""
+    payment = select_payment_method(quote, placement)
+    chosen = msgspec.structs.replace(
+        authorization,
+        shipping_method=quote["shipping_methods"][placement["shipping_method"]]["name"],
+        payment_method=payment["name"] if payment else "",
+    )
+    tx.table(OrderTable).save_price_limit(chosen)
 
 
 def list_unaddressed_methods(tx: Transaction, thread_id: bytes, order: OrderState) -> list[int]:
@@ -396,7 +442,7 @@ def list_unaddressed_methods(tx: Transaction, thread_id: bytes, order: OrderStat
     if order.status is not OrderStatus.QUOTED or order.quote is None or messages.is_guest_party(order.buyer):
         return []
     authorization = tx.table(OrderTable).get_price_limit(thread_id)
-    if authorization is None or _has_shipping_address(authorization):
+    if authorization is None or authorization.collector_id or _has_shipping_address(authorization):
         return []
     methods = enumerate(order.quote["shipping_methods"])
     return [index for index, method in methods if method["kind"] not in events.KINDS_WITHOUT_ADDRESS]

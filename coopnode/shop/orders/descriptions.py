@@ -20,6 +20,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quot
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
+from coopnode.shop.orders.loading import get_carrier_id
 from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.shipping.order_days import get_new_day
 
@@ -29,6 +30,9 @@ PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
 _ = i18n._
 ngettext = i18n.ngettext
+GOODS_STAY_ORDERED = Message(
+    "The goods stay ordered without the delivery. Pick up any open orders, or cancel them too."
+)
 _MAX_TITLES = 3
 _DELIVERY_ERRORS: dict[str, Message] = {
     DeliveryFailure.NO_ADDRESS: Message("their server does not accept incoming connections"),
@@ -107,6 +111,8 @@ def get_status_label(status: str) -> str:
         "awaiting_approval": _("awaiting the buyer's approval"),
         "awaiting_payment": _("awaiting payment"),
         "partly_fulfilled": _("partly fulfilled"),
+        "awaiting_stops": _("waiting for the other orders"),
+        "packed": _("packed for delivery"),
         "ready": _("ready for pickup"),
         "delivered": _("delivered"),
         "expired": _("expired"),
@@ -343,6 +349,8 @@ def _describe_shipment(order: OrderState, body: EventBody) -> str:
         ShipmentStatus.SHIPPED: _("Shipment {number} is on its way", number=number),
         ShipmentStatus.DELIVERED: _("Shipment {number} was delivered", number=number),
     }[ShipmentStatus(body["status"])]
+    if body["status"] == ShipmentStatus.READY and get_carrier_id(order):
+        label = _("Shipment {number} is packed for delivery", number=number)
     return label + _format_partial_suffix(order, body)
 
 

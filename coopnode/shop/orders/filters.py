@@ -24,7 +24,7 @@ from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, 
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.addresses import format_address_line, format_locality
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
-from coopnode.shop.orders.descriptions import get_status_label
+from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, get_status_label
 from coopnode.shop.orders.rpc_schemas import OrderLineView, OrderView
 from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
@@ -91,6 +91,8 @@ def explain_status(order: CheckoutOrderView) -> str:
         return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
     if order.pending_amendment is not None:
         return _("The seller has proposed a change. Please review it.")
+    if order.is_combined_delivery and order.status in ("rejected", "canceled"):
+        return GOODS_STAY_ORDERED.translate()
     if order.has_limit_lapsed:
         return describe_lapsed_limit(order.member_name).translate()
     if order.is_waiting_for_stops:
@@ -103,7 +105,7 @@ def explain_status(order: CheckoutOrderView) -> str:
         "awaiting_payment": _(
             "The seller has confirmed your order, and will fulfill it once your payment has arrived."
         ),
-        "ready": "" if order.collector else _("Your order is ready for pickup."),
+        "ready": _("Your order is ready for pickup."),
         "shipped": _("All items are on their way to you."),
         "delivered": _("The seller has fulfilled your order."),
         "received": _("You have received all items."),
@@ -223,7 +225,7 @@ def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]
     """
     items: list[tuple[str, Quantity, str]] = []
     for order in orders:
-        if not order.pickups and not (isinstance(order, CheckoutOrderView) and order.is_waiting_for_stops):
+        if not order.is_combined_delivery:
             items += [(order.member, item.quantity, item.sku) for item in order.requested_items if item.sku]
     return get_cart_fields(items)
 

@@ -39,6 +39,7 @@ from coopnode.shop.orders import (
     treasury_reporting,
 )
 from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.loading import get_carrier_id, is_pickup_route
 from coopnode.shop.orders.loading import load_customer as load_customer
 from coopnode.shop.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
@@ -163,8 +164,19 @@ def get_display_status(order: OrderState) -> str:
         statuses = {shipment.status for shipment in order.shipments if not shipment.received}
         if statuses == {ShipmentStatus.DELIVERED} or (order.shipping_method or {})["kind"] == ShippingKind.NONE:
             return "delivered"
-        return "ready" if ShipmentStatus.READY in statuses else "shipped"
+        if ShipmentStatus.READY in statuses:
+            return "packed" if get_carrier_id(order) else "ready"
     return order.status.value
+
+
+def load_display_status(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> str:
+    """Like `get_display_status`, but tell apart a combined delivery that only waits for the orders at its stops."""
+    if order.status is OrderStatus.QUOTED and is_pickup_route(order):
+        limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id)  # Only the buyer's node has it.
+        is_waiting = limit is None or buyer_automation.is_waiting_for_stops(order, limit)
+        if is_waiting and buyer_automation.is_request_recent(order, mailbox.context.env.now_ms()):
+            return "awaiting_stops"
+    return get_display_status(order)
 
 
 def get_next_action(order: OrderState, side: OrderSide) -> str:
@@ -264,7 +276,7 @@ def _index_order(
         None if is_written_off else payment_status.get_due_ms(order),
         (order.quote or {}).get("payment_reference", ""),
         own_event_count=sum(event.side is side for event in order.history),
-        display_status=get_display_status(order),
+        display_status=load_display_status(mailbox, thread_id, order),
         contact=_get_contact(order, side, customer),
         search_terms=indexing.build_search_terms(order, customer),
     )

@@ -24,6 +24,7 @@ from coopnode.protocol.orders.bodies import PickupReport, omit_fields, select_fi
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
@@ -176,3 +177,11 @@ def list_pickup_reports(order: OrderState) -> list[list[PickupReport]]:
 def is_pickup_route(order: OrderState) -> bool:
     """Return whether an order asks a member to collect other sellers' goods, rather than for goods of their own."""
     return "stops" in (order.request or {})
+
+
+def get_carrier_id(order: OrderState) -> bytes | None:
+    """Return the member who picks up a placed order for the buyer, unless that delivery has been canceled."""
+    carrier_id = (order.placement or {}).get("collector")
+    comments = iter_events(order, OrderEventKind.COMMENT) if carrier_id else ()
+    is_dropped = any(event.side is OrderSide.BUYER and event.body.get("text") == CARRIER_DROPPED for event in comments)
+    return None if is_dropped else carrier_id

@@ -273,7 +273,8 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
 
 def _place_order(mailbox: MessageBox, thread_id: bytes, request: schemas.SubmitOrderAction) -> None:
     order = load_order(mailbox.tx, thread_id)
-    placement = cast("EventBody", {"shipping_method": 0, **request.data})
+    index = buyer_automation.choose_shipping_method(mailbox.tx, thread_id, order, request.data)
+    placement = cast("EventBody", {**request.data, "shipping_method": index})
     unaddressed = buyer_automation.list_unaddressed_methods(mailbox.tx, thread_id, order)
     if placement["shipping_method"] in unaddressed:
         _validate_event(order, OrderSide.BUYER, OrderEventKind.PLACE_ORDER, placement)
@@ -436,6 +437,9 @@ def send_order_event(
         raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
     if "amendment" in fields:
         fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
+    if kind is OrderEventKind.PLACE_ORDER:
+        index = buyer_automation.choose_shipping_method(mailbox.tx, thread_id, order, fields)
+        fields = {**fields, "shipping_method": index}
     _validate_event(order, side, kind, fields)
     _check_payment_date(mailbox.context, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS and not fields.keys() & {"method", "currency"}:
@@ -447,7 +451,7 @@ def send_order_event(
         )
     try:
         if kind is OrderEventKind.PLACE_ORDER:
-            message = buyer_automation.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
+            message = buyer_automation.place_order(mailbox, thread_id, order, fields["shipping_method"], fields)
         elif kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             message = issuing.issue_invoice(mailbox, thread_id, order, kind, fields, billing)
         else:

@@ -251,6 +251,7 @@ class OrderView(Struct, kw_only=True):
     collector: str | None
     """The member that picks up the goods for the buyer."""
     collector_name: str | None
+    is_combined_delivery: bool = False
     pickups: list[RoutePickup]
     commission: OrderCommission | None
     quote: schemas.QuoteSchema | None

@@ -34,7 +34,7 @@ DisplayStatus = Annotated[
     str,
     describe_field(
         "What both sides are shown: `status`, or one of awaiting_approval, awaiting_payment, partly_fulfilled, ready, "
-        "delivered, expired, quote_requested and order_pending."
+        "delivered, expired, quote_requested and order_pending. A combined delivery adds packed and awaiting_stops."
     ),
 ]
 
@@ -117,6 +117,10 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
     ]
     shipping_methods: tuple[ShippingOptionSchema, ...]
     payment_methods: tuple[PaymentOptionSchema, ...]
+    selected_method: Annotated[
+        int | None, describe_field("Index of the shipping method that `place_order` defaults to; null if it is gone.")
+    ] = 0
+    selected_payment: Annotated[int | None, describe_field("The same for the payment method.")] = None
     requested_date: Annotated[str, describe_field("The delivery or pickup day that the buyer asked for.")] = ""
     unavailable_date: Annotated[str, describe_field("The same day, if it can no longer be ordered.")] = ""
 

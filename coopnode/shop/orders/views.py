@@ -50,7 +50,7 @@ from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
-from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
@@ -94,12 +94,13 @@ def build_order_view(
     total = order.total
     counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
     request = order.request or {}
-    placement = order.placement or {}
-    quote = _build_quote(order, mailbox.context.env.now_ms())
+    is_undecided = side is OrderSide.BUYER and order.status is transitions.QUOTED
+    limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id) if is_undecided else None
+    quote = _build_quote(order, limit, mailbox.context.env.now_ms())
     payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
     if side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order):
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
-    collector_id = placement.get("collector")
+    collector_id = limit.collector_id if limit else loading.get_carrier_id(order)
     method = order.shipping_method
     pending = order.pending_amendment
     delivery_date, delivery_hours = get_delivery_day(order)
@@ -110,7 +111,7 @@ def build_order_view(
         id=thread_id.hex(),
         side=side.value,
         status=expiry.get_shown_status(order).value,
-        display_status=handlers.get_display_status(order),
+        display_status=handlers.load_display_status(mailbox, thread_id, order),
         number=order.number,
         purchase_order_number=order.purchase_order_number,
         member=counterparty.hex(),
@@ -128,7 +129,7 @@ def build_order_view(
         pending_amendment=None
         if pending is None
         else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
-        warnings=list(_iter_warnings(mailbox, order, side, catalog)),
+        warnings=list(_iter_warnings(mailbox, order, side, catalog, limit)),
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
         is_awaiting_payment=is_awaiting_payment(order),
         needs_invoice=bool(order.number)
@@ -139,6 +140,7 @@ def build_order_view(
         note=loading.load_note(mailbox.tx, order),
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
+        is_combined_delivery=loading.is_pickup_route(order),
         pickups=_build_pickups(mailbox.tx, mailbox.context, order, catalog),
         commission=_build_commission(order, catalog),
         quote=quote,
@@ -189,7 +191,7 @@ def _build_joint_payment(
 
 
 def _iter_warnings(
-    mailbox: MessageBox, order: OrderState, side: OrderSide, catalog: CatalogReader
+    mailbox: MessageBox, order: OrderState, side: OrderSide, catalog: CatalogReader, limit: PriceLimitRow | None
 ) -> Iterator[Message]:
     thread_id = order.history[0].message.thread_id
     if suspect_threads.is_suspect(mailbox.tx, thread_id):
@@ -199,12 +201,27 @@ def _iter_warnings(
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
-    elif order.status is transitions.QUOTED and (limit := mailbox.tx.table(OrderTable).get_price_limit(thread_id)):
+        if order.status is transitions.CANCELED and _has_lost_payment_in_person(mailbox, order):
+            yield Message(
+                "The buyer can no longer pay you as agreed for their other orders. "
+                "Follow up the open amount under Joint payments."
+            )
+    elif order.status is transitions.CANCELED and loading.is_pickup_route(order):
+        yield descriptions.GOODS_STAY_ORDERED
+    elif limit is not None:
         yield from buyer_automation.list_changed_goods(order, limit)
         if buyer_automation.has_limit_lapsed(order, limit, mailbox.context.env.now_ms()):
             yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
         elif problem := buyer_automation.find_payment_problem(order, limit):
             yield problem
+
+
+def _has_lost_payment_in_person(mailbox: MessageBox, order: OrderState) -> bool:
+    """Return whether an order's joint payment is still open, and has fallen back to another method."""
+    payment = find_joint_payment(mailbox.tx, mailbox.context, order)
+    if payment is None or payment.payment_method is None or payment.balance_due_minor <= 0:
+        return False
+    return payment.payment_method["name"] != (order.request or {})["joint_payment"]["method"]
 
 
 def _build_pickups(
@@ -434,7 +451,7 @@ def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> in
     return next((to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
 
 
-def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
+def _build_quote(order: OrderState, limit: PriceLimitRow | None, now_ms: int) -> QuoteSchema | None:
     if order.quote is None:
         return None
     reserved_until_ms = order.quote.get("reserved_until_ms", 0)
@@ -443,6 +460,8 @@ def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
     offered = [dates for _, dates, _ in order.quote.get("delivery_dates", ())]
     is_unavailable = offered and not any(requested_date in dates for dates in offered)
     return QuoteSchema(
+        selected_method=buyer_automation.find_selected_method(order, limit),
+        selected_payment=buyer_automation.find_selected_payment(order, limit),
         requested_date=requested_date,
         unavailable_date=requested_date if is_unavailable else "",
         id=order.quote_id.hex(),

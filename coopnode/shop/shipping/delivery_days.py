@@ -50,11 +50,11 @@ def load_published_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:
     return schedules
 
 
-def list_offered_days(terms: SellerTerms) -> dict[str, DeliveryDaysSchema]:
+def list_offered_days(terms: SellerTerms, not_before: str = "") -> dict[str, DeliveryDaysSchema]:
     """Return the days that a seller has published as available, by shipping method."""
     offered = {}
     for name, schedule in load_schedules(terms).items():
-        days = schedule.list_open_days(terms.now_ms)
+        days = [day for day in schedule.list_open_days(terms.now_ms) if str(day) >= not_before]
         offered[name] = DeliveryDaysSchema(
             dates=tuple(map(str, days)),
             hours=schedule.hours,

@@ -18,7 +18,7 @@ from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import PublishResult
-from coopnode.node.catalog.shipping_terms import SHIPPING_KIND
+from coopnode.node.catalog.shipping_terms import PICKUP_ROUTE_KIND, SHIPPING_KIND
 from coopnode.node.governance.procedure.schedule import require_zone
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -198,7 +198,9 @@ def get_default_zone(terms: SellerTerms) -> str:
 
 
 def _list_methods(terms: SellerTerms) -> list[str]:
-    return [*sorted({method.name or "delivery" for method in terms.list_shipping_methods()}), PICKUP_METHOD_NAME]
+    names = {method.name or "delivery" for method in terms.list_shipping_methods()}
+    names |= {route.get("name", PICKUP_ROUTE_KIND) for route in terms.list_policies(PICKUP_ROUTE_KIND)}
+    return [*sorted(names), PICKUP_METHOD_NAME]
 
 
 def _find_method(text: str, methods: Sequence[str]) -> str | None:

@@ -224,3 +224,14 @@ def test_receipts_for_a_returning_seller_have_the_dates_of_the_payments(coop: Co
     coop.switch_on("anna")
     (row,) = coop.run("anna", GetBookReport, period="2027-11")["tables"]["payments"]["rows"]
     assert row["amounts"][0]["minor"] == 2_000 - 1_190
+
+
+def test_payment_at_the_door_becomes_a_transfer_when_the_driver_no_longer_comes(coop: CollectingCoop) -> None:
+    coop.run("bert", SetShippingMethod, name="van", fee_minor=0, currency="EUR")
+    coop.run("bert", AddPaymentMethod, method={"kind": "door"})
+    cart = coop.check_out("door", "van", anna=2, bert=1)
+    assert "can no longer pay you" in str(coop.env.send_event("bert", cart.orders["bert"], "cancel")["warnings"])
+    payment = coop.view_as_buyer(cart.token)[0].joint_payment.payment
+    assert (payment.method.kind, payment.amount_due.minor, bool(payment.account)) == ("transfer", 2_380, True)
+    coop.import_transfer(cart, 2_380)
+    assert coop.list_statuses(cart)[0] == "paid"

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.shop.cart import checkout_service
-from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from tests.shop.cart.guest_shop import MILL, shop
 from tests.support.guest_browser import GuestBrowser, member_ids
 from tests.support.rpc import rpc
@@ -34,6 +36,8 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         per_stop_minor=50,
         currency="EUR",
     )
+    mill.run_operation(rpc(SetDeliveryDays), method="bike", weekdays=[2, 5])
+    mill.run_operation(rpc(SetDeliveryDays), method="pick-up", weekdays=[4])
     coop.sync()
     async with running_node(mill) as shop:
         guest = GuestBrowser(shop)
@@ -52,13 +56,23 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         await guest.post("/cart/update", [*fields, ("consolidate", "1")])
         text = (await guest.page("/cart")).text
         assert "€5.59" in text
+        assert re.search(r"Combined delivery\s*€3.00", text)
         assert "Delivered by The Mill." in text
         assert "Picked up and delivered by The Mill." in text
         assert "shipping_street" in [
             field.get("id") for tag, field in (await guest.page("/cart/checkout")).tags if tag == "textarea"
         ]
         response = await guest.check_out()
-        text = (await guest.page(response.headers["Location"])).text
+        assert "Choose a day" in response.text
+        monkeypatch.setattr(buyer_automation, "advance_buyer_order", lambda *_: None)  # as if a price had risen
+        response = await guest.check_out(
+            delivery_date_route=re.findall(r'<option value="(20[0-9-]+)"', response.text)[1]
+        )
+        page = await guest.page(response.headers["Location"])
+        text = page.text
+        assert ["checked" in field for _, field in page.tags if field.get("name") == "shipping_method"] == [True]
+        assert "Combined delivery: The Mill" in text
+        assert "The goods stay ordered" in text
         assert "Your 3 orders" in text
         assert "once all other sellers have confirmed" in text, "the corner shop's node is offline"
     coop.close()

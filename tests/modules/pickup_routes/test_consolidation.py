@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.joint_payments.rpc_schemas import GrantCollectingLicense, StartCollecting
 from coopnode.modules.pickup_routes import consolidation, route_tracking
 from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries, RemovePickupRoute, SetPickupRoute
 from coopnode.modules.standing_orders import operations as standing_orders
@@ -24,10 +27,12 @@ from coopnode.shop.buyers import order_history
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
-from coopnode.shop.orders.batches.rpc_schemas import GetPickList
+from coopnode.shop.notifications import order_emails
+from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
-from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.companies import get_user
 from tests.support.members import InMemoryCoop
@@ -88,13 +93,15 @@ def test_no_route_for_pickup_or_unknown_destination(post: FakeTransport) -> None
     assert estimate_with_route(post.net, {})[1] is None, "a route needs a destination"
 
 
-def order_with_route(post: FakeTransport, discount_minor: int = 0) -> None:
+def order_with_route(post: FakeTransport, discount_minor: int = 0, goods_minor: int = 500) -> None:
     net = post.net
     parts, route = estimate_with_route(net, DESTINATION)
     parts = consolidation.apply_consolidation(parts, route)
     assert estimate.sum_by_currency(parts) == {"EUR": 1_000}, "the sellers charge no shipping"
     hub = net["hub"].member_id
-    shares = [SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for item in parts]
+    shares = [
+        SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(goods_minor, "EUR", "pick-up", hub)) for item in parts
+    ]
     limit = PriceLimit(route.route.cost_minor - discount_minor, "EUR")
     shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), limit, route.stops))
     customer = CUSTOMER | {"phone": "041 000 00 00"}
@@ -194,9 +201,9 @@ def test_sellers_are_told_once_when_the_carrier_cancels(post: FakeTransport) -> 
     assert sum("No carrier will pick up" in text for text in texts) == 1
 
 
-def send_as_buyer(post: FakeTransport, order: Any, kind: OrderEventKind) -> None:
+def send_as_buyer(post: FakeTransport, order: Any, kind: OrderEventKind, **fields: Any) -> None:
     post.execute(
-        "carl", checkout.submit_buyer_event, access_token="x" * 28, thread_id=order["id"], kind=kind, fields={}
+        "carl", checkout.submit_buyer_event, access_token="x" * 28, thread_id=order["id"], kind=kind, fields=fields
     )
 
 
@@ -249,3 +256,70 @@ def test_route_is_rejected_without_the_module(post: FakeTransport) -> None:
     with without_hooks():
         order_with_route(post)
     assert [item["status"] for item in get_guest_orders(post)] == ["accepted", "accepted", "rejected"]
+
+
+def test_approval_of_a_higher_price_keeps_the_combined_delivery(post: FakeTransport) -> None:
+    order_with_route(post, goods_minor=499)
+    *goods, delivery = get_guest_orders(post)
+    assert delivery["display_status"] == "awaiting_stops"
+    for order in goods:
+        with pytest.raises(InvalidInputError, match="part of a combined delivery"):
+            send_as_buyer(post, order, OrderEventKind.PLACE_ORDER, quote=order["quote"]["id"], shipping_method=0)
+        send_as_buyer(post, order, OrderEventKind.PLACE_ORDER, quote=order["quote"]["id"])
+    assert [(order["status"], order["total"]["minor"]) for order in get_guest_orders(post)] == [("accepted", 500)] * 3
+
+
+def test_goods_awaiting_approval_can_be_shipped_once_the_delivery_is_canceled(post: FakeTransport) -> None:
+    order_with_route(post, goods_minor=499)
+    order, _, delivery = get_guest_orders(post)
+    send_as_buyer(post, delivery, OrderEventKind.CANCEL)
+    send_as_buyer(post, order, OrderEventKind.PLACE_ORDER, quote=order["quote"]["id"], shipping_method=0)
+    order = get_guest_orders(post)[0]
+    assert (order["status"], order["shipping_method"]["name"], order["collector"]) == ("accepted", "Parcel", None)
+
+
+def test_goods_are_ready_for_pickup_only_without_their_delivery(post: FakeTransport) -> None:
+    order_with_route(post)
+    act(post, "anna", "shipment", status="ready")
+    assert get_guest_orders(post)[0]["display_status"] == "packed"
+    assert "pickup" not in build_confirmation_text(post).lower()
+    send_as_buyer(post, get_guest_orders(post)[2], OrderEventKind.CANCEL)
+    assert "ready for pickup" in build_confirmation_text(post)
+    assert "will deliver" not in build_confirmation_text(post)
+
+
+def build_confirmation_text(post: FakeTransport) -> str:
+    def build(tx: Transaction, context: NodeContext) -> Any:
+        rows = checkout.list_checkout_orders(tx, context, "x" * 28)
+        return order_emails.build_confirmation(tx, context, rows, "", is_verified=True)
+
+    return str(post.execute("carl", build))
+
+
+def test_delivery_day_is_not_before_a_pickup_day(post: FakeTransport) -> None:
+    post.net.run_operation("hub", rpc(SetDeliveryDays), method="cargo bike", weekdays=[1, 2, 3, 4, 5, 6, 7])
+    post.net.run_operation("anna", rpc(SetDeliveryDays), method="pick-up", weekdays=[4], cutoff_days=5)
+    order_with_route(post)
+    day = get_guest_orders(post)[0]["delivery_date"]
+    assert [stop["date"] for stop in post.net.run_operation("hub", rpc(GetDeliveryList), date=day)["stops"]] == [day]
+
+
+def test_joint_payment_is_collected_on_the_delivery_until_that_is_canceled(post: FakeTransport) -> None:
+    net = post.net
+    hub = net["hub"].member_id
+    listing = {"title": "Eggs", "price_minor": 250, "currency": "EUR"}
+    net.run_operation("hub", rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
+    net.run_operation("hub", rpc(SetShippingMethod), name="van", **SHIPPING_TERMS)
+    net.run_operation("hub", rpc(AddPaymentMethod), method={"kind": "door"})
+    net.run_operation("anna", rpc(GrantCollectingLicense), member="hub", limit="100")
+    net.run_operation("hub", rpc(StartCollecting), member="anna")
+    stops = ((hub, 0), (net["anna"].member_id, 0))
+    draft = partial(SellerOrderDraft, payment_method="joint:door")
+    drafts = [draft(seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for seller, _ in stops]
+    drafts.append(draft(hub, (("cargo bike", 1),), PriceLimit(500, "EUR", "cargo bike"), stops))
+    customer = CUSTOMER | {"phone": "041 000 00 00"}
+    post.execute("hub", checkout.check_out, access_token="x", drafts=drafts, customer=customer, destination=DESTINATION)
+    (stop,) = (stop for stop in net.run_operation("hub", rpc(GetDeliveryList))["stops"] if stop["to_collect"])
+    assert (stop["method"], stop["to_collect"]["minor"]) == ("cargo bike", 1_500)
+    view = net.run_operation("hub", rpc(SubmitOrderAction), order=stop["id"], action="cancel", data={})
+    assert view["joint_payment"]["payment"]["method"]["kind"] != "door"

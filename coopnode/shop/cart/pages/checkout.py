@@ -210,7 +210,7 @@ class _CheckoutPage:
         route = estimate.consolidated_delivery if state.cart.consolidate else None
         members = [part.member for part in estimate.seller_carts] + ([route.member] if route else [])
         partners = {member: _load_partner(tx, self._node.context, catalog, bytes.fromhex(member)) for member in members}
-        dates = {member: state.form.get(f"delivery_date_{member}", "") for member in members}
+        dates = {key: state.form.get(f"delivery_date_{key}", "") for key in (*members, "route")}
         return CheckoutReview(
             estimate.seller_carts, route, estimate.totals, partners, state.cart.referrals, dates, estimate.joint_payment
         )

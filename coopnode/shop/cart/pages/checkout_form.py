@@ -77,7 +77,7 @@ class CheckoutReview:
     """By member ID in hex."""
     referrals: Mapping[bytes, StorefrontReferral]
     dates: Mapping[str, str] = field(default_factory=dict)
-    """The delivery or pickup day that the buyer chose, by member ID in hex."""
+    """The delivery or pickup day that the buyer chose, by member ID in hex, or "route" for the combined delivery."""
     joint_payment: JointPaymentOfferSchema | None = None
 
     @property
@@ -115,12 +115,22 @@ class CheckoutReview:
 
     @staticmethod
     def get_fixed_days(part: SellerCartSchema) -> DeliveryDaysSchema | None:
-        """Return the days among which the buyer must choose for one seller. A carrier collects on the earliest."""
+        """Return the days among which the buyer must choose for one seller, unless a carrier collects the goods."""
         methods = part.shipping_methods
         return methods[part.selected_method].delivery_days if methods and not part.collector else None
 
+    @property
+    def route_date(self) -> str:
+        """The day chosen for the combined delivery if it is available, or else ""."""
+        days = self.route.delivery_days if self.route else None
+        chosen = self.dates.get("route", "")
+        return chosen if days is not None and chosen in days.dates else ""
+
     def get_date(self, part: SellerCartSchema) -> str:
         """Return the day chosen for one seller if it is available, or else ""."""
+        if part.collector and (pickup := part.shipping_methods[part.selected_method].delivery_days):
+            # The carrier collects as late as possible, so that the goods are fresh.
+            return max((day for day in pickup.dates if day <= self.route_date), default="")
         days = self.get_fixed_days(part)
         chosen = self.dates.get(part.member, "")
         return chosen if days is not None and chosen in days.dates else ""
@@ -140,6 +150,7 @@ class CheckoutReview:
                     max_total=MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
                     shipping_method=route.name,
                     stops=stops,
+                    delivery_date=self.route_date,
                 )
             )
         return orders
@@ -188,17 +199,8 @@ def list_changes(
             changes.append(text)
         if form.get(f"legal_{order.member}", "") != partner.legal_version:
             changes.append(Message("{name} has changed their legal texts.", name=partner.name))
-    for part in review.orderable if compare_totals else ():
-        if review.get_fixed_days(part) is not None and not review.get_date(part):
-            if day := review.dates.get(part.member):
-                text = Message(
-                    "{name} no longer offers {day}. Choose another day.",
-                    name=part.member_name,
-                    day=format_day(day[:10]),
-                )
-            else:
-                text = Message("Choose a day for your order with {name}.", name=part.member_name)
-            changes.append(text)
+    if compare_totals:
+        changes += _describe_missing_days(review)
     if compare_totals and form.get("joint_payment") and form.get("joint_sellers") != review.joint_sellers:
         changes.append(Message("The shops that you can pay together have changed."))
     if not changes and list(seen_by_key) != list(map(_get_order_key, current)):  # such as another currency
@@ -254,6 +256,21 @@ def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dic
     except InvalidInputError as error:
         errors[f"{kind}_{error.field}"] = error.message
     return asdict(address)
+
+
+def _describe_missing_days(review: CheckoutReview) -> Iterator[Message]:
+    missing = {
+        part.member: part.member_name
+        for part in review.orderable
+        if review.get_fixed_days(part) is not None and not review.get_date(part)
+    }
+    if review.route and review.route.delivery_days and not review.route_date:
+        missing["route"] = review.route.member_name
+    for key, name in missing.items():
+        if day := review.dates.get(key):
+            yield Message("{name} no longer offers {day}. Choose another day.", name=name, day=format_day(day[:10]))
+        else:
+            yield Message("Choose a day for your order with {name}.", name=name)
 
 
 def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInput]) -> Iterator[Message]:

@@ -127,8 +127,9 @@ def _iter_stops(
         if not stop.goods:
             continue
         payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
-        # The goods and their combined delivery are two orders with one joint payment.
-        if is_paid_in_person(payable) and payable.balance_due_minor > 0 and payable.quote_id not in charged:
+        is_due = is_paid_in_person(payable) and payable.balance_due_minor > 0
+        # A joint payment is collected once, and where the buyer is met: not where a carrier loads the goods.
+        if is_due and not loading.get_carrier_id(order) and payable.quote_id not in charged:
             charged.add(payable.quote_id)
             stop.to_collect = PriceSchema.from_minor(payable.balance_due_minor, payable.currency)
         yield stop

@@ -229,8 +229,8 @@ def buy_items(
 
 @add_command(order, "place", "7c1f --shipping parcel")
 @click.argument("name", metavar="ORDER")
-@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
-@click.option("--payment", "payment_method", default="", help="Payment method. Default: the first one offered.")
+@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: as chosen, or the first.")
+@click.option("--payment", "payment_method", default="", help="Payment method. Default: as chosen, or the first.")
 @click.option(
     "--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: as requested, or the earliest."
 )
@@ -255,7 +255,7 @@ def place_order(
             name=shipping_method,
             choices=", ".join(methods) or Message("there is no quote yet"),
         )
-    data: dict[str, object] = {"shipping_method": methods.index(shipping_method) if shipping_method else 0}
+    data: dict[str, object] = {"shipping_method": methods.index(shipping_method)} if shipping_method else {}
     if payment_method:
         names = [] if quote is None else [method.name for method in quote.payment_methods]
         if payment_method not in names:

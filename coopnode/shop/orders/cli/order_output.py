@@ -46,6 +46,8 @@ def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
     next_action = descriptions.get_next_action_label(view.next_action)
     status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status)}."
     output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
+    if action == "cancel" and view.status == "canceled":
+        output.print_lines(view.warnings)
 
 
 def print_order(view: rpc_schemas.OrderView) -> None:
@@ -178,13 +180,16 @@ def _print_payment(view: rpc_schemas.OrderView) -> None:
 def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
     """Print a quote's total for each shipping method."""
     for method in quote.shipping_methods:
-        output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
+        if not view.collector:
+            output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
+        elif method.kind == "pickup":
+            output.print_line(f"   {method.total.text} with the combined delivery by {view.collector_name}")
     if quote.payment_methods:
         output.print_line(f"Payment methods: {', '.join(option.name for option in quote.payment_methods)}")
     if quote.reserved_until_ms:
         output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
     if view.side == BUYER:
-        name = quote.shipping_methods[0].name
+        name = quote.shipping_methods[quote.selected_method or 0].name
         output.print_line(f"To accept: `coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
 
 
