@@ -72,7 +72,11 @@ def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[Annu
     booked = year.select(until_end)
     shares = (entry for entry in booked if entry.type == REBATE_SHARE)
     trade = (
-        ("trade", Message("Members' own sales, without tax and shipping"), books.sum_sales(year, currency)),
+        (
+            "trade",
+            Message("Members' sales as counted for fees, without tax and shipping"),
+            books.sum_sales(year, currency),
+        ),
         ("divided_rebates", Message("Rebates divided among members"), -sum_postings(shares, Account.MEMBERS)),
     )
     result = (

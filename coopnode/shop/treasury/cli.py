@@ -89,7 +89,7 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     if not response.has_ended:
         output.print_line("This month is still open, so the amounts may change.")
     if not response.statements:
-        output.print_line("The statement is empty.")
+        output.print_line("The statement is empty. Trade between members can take an hour to appear.")
     for statement in response.statements:
         output.print_line()
         _print_statement(statement)
