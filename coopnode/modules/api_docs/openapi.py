@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 from aiohttp import web
 
 from coopnode import __version__
-from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
+from coopnode.common.schemas import ApiResponse, Count, Json, describe_field, get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.modules.api_docs.examples import add_examples
 from coopnode.node.server.api.endpoints import (
@@ -29,6 +29,7 @@ from coopnode.node.server.api.endpoints import (
 )
 from coopnode.node.server.api.routing import bind_operation
 from coopnode.node.server.services.container import WebServices
+from coopnode.shop.cart.endpoints import CHECKOUT, RANDOM_UUID_PATTERN
 from coopnode.shop.webhooks.idempotency import IDEMPOTENCY_KEY_PATTERN
 from coopnode.shop.webhooks.schemas import OrderWebhookPayload
 
@@ -61,15 +62,22 @@ _IDEMPOTENCY_KEY = {
         "description": "Header. A repetition with the same key within 7 days changes nothing.",
     },
 }
+_CHECKOUT_KEY = _IDEMPOTENCY_KEY | {
+    "schema": {
+        "type": "string",
+        "pattern": RANDOM_UUID_PATTERN,
+        "description": "Header. A secret, random UUID (version 4). Repeating the request with it orders nothing more.",
+    }
+}
 
 
 class ProblemDetails(ApiResponse, frozen=True, kw_only=True):
     """An error response (RFC 9457)."""
 
-    type: str
-    title: str
-    status: int
-    detail: str
+    type: Annotated[str, describe_field("The kind of error, to match on: `urn:coopnode:problem:not_found`.")]
+    title: Annotated[str, describe_field("The name of the HTTP status.")]
+    status: Annotated[int, describe_field("The HTTP status.")]
+    detail: Annotated[str, describe_field("What is wrong, for people. The wording may change.")]
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -178,6 +186,8 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         "summary": endpoint.summary,
         "tags": [endpoint.openapi_path.split("/")[1]],
     }
+    if endpoint.description:
+        spec["description"] = endpoint.description
     path_params = [
         {"name": name, "in": "path", "required": True, "schema": msgspec.json.schema(PATH_PARAMS.get(name, str))}
         for name in endpoint.path_params
@@ -191,6 +201,9 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         spec |= {"tags": ["admin"], "security": [{SECURITY_SCHEME: [scope.value for scope in endpoint.scopes]}]}
         spec["parameters"] += [_IDEMPOTENCY_KEY] * endpoint.is_mutating
         problems += [401, 403] + [422] * endpoint.is_mutating
+    elif endpoint is CHECKOUT:
+        spec["parameters"].append(_CHECKOUT_KEY)
+        problems.append(422)
     error_responses = {str(status): {"$ref": f"#/components/responses/Problem{status}"} for status in sorted(problems)}
     content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
     if endpoint.body_type:

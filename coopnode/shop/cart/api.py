@@ -23,6 +23,7 @@ from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import build_destination, create_checkout_service, to_seller_order
 from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE
 from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.retries import identify_checkout
 from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
 from coopnode.shop.orders.schemas import BuyerOrderSchema, OrderEventRequest
 from coopnode.shop.payments.providers import RETURN_PATH
@@ -61,7 +62,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Check out as a guest."""
         body = await parse_json_body(request, CheckoutRequest)
         catalog.require_coop(node)
-        access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
+        access_token, fingerprint = identify_checkout(node.context.env, body, request.headers.get("Idempotency-Key"))
         addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
         customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
         parse_location(body.near)  # The API takes only coordinates.
@@ -76,7 +77,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             orders = [
                 replace(order, discount_key=order.discount_key or keys.get(order.seller, b"")) for order in orders
             ]
-        await checkout.place_orders(request, access_token, orders, customer, destination)
+        await checkout.place_orders(request, access_token, orders, customer, destination, fingerprint=fingerprint)
         return await respond_with_orders(access_token)
 
     async def get_orders(request: web.Request) -> web.Response:

@@ -36,6 +36,7 @@ from coopnode.shop.discounts import codes
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.webhooks import idempotency
 
 SELLER_WAIT_MS = 4_000
 """How long checkout waits for sellers to respond. Most do within a second."""
@@ -140,14 +141,17 @@ class CheckoutService:
         *,
         seat: int = buyer_automation.GUEST_SEAT,
         verified_email: str = "",
+        fingerprint: idempotency.RequestFingerprint | None = None,
     ) -> None:
         """Send an order to each seller and wait briefly for their responses.
 
-        Raises NodeError if a guest limit is reached, or InvalidInputError.
+        Raises NodeError if a guest limit is reached or *fingerprint* reuses a key, or InvalidInputError.
         """
         node = self._node
 
         def place(tx: Transaction) -> bool:
+            if fingerprint:
+                idempotency.claim_key(tx, fingerprint, node.context.env.now_ms())
             return checkout.check_out(
                 tx,
                 node.context,
@@ -160,6 +164,8 @@ class CheckoutService:
             )
 
         if await self.is_placed(access_token):
+            if fingerprint:  # Refuse another request under the same key.
+                await node.read(idempotency.find_previous, fingerprint, node.context.env.now_ms())
             return
         if seat != buyer_automation.GUEST_SEAT:
             await self._run_checkout(access_token, place, nullcontext())

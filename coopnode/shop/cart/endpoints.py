@@ -8,6 +8,9 @@ from coopnode.shop.cart.schemas import CartEstimateRequest, CartEstimateResponse
 from coopnode.shop.orders import schemas as order_schemas
 from coopnode.shop.payments.schemas import TransferFileRequest
 
+RANDOM_UUID_PATTERN = '^"?[0-9a-fA-F]{8}-?[0-9a-fA-F]{4}-?4[0-9a-fA-F]{3}-?[89abAB][0-9a-fA-F]{3}-?[0-9a-fA-F]{12}"?$'
+"""A checkout's `Idempotency-Key`. The IETF draft puts it in quotes, and most clients do not."""
+
 CART_ESTIMATE = ApiEndpoint(
     "cart_estimate",
     "/api/v1/cart/estimate",
@@ -21,6 +24,13 @@ CHECKOUT = ApiEndpoint(
     "Check out as a guest, placing one order per seller.",
     CheckoutResponse,
     body_type=CheckoutRequest,
+    description=(
+        "**Check each order's `status`: 200 does not mean that it is `accepted`.** It can be `rejected` (see "
+        "`history`), or `quoted` if `max_total` is missing or the terms differ, which needs your `place_order` event. "
+        "While it is `requested` or `ordered`, the seller has yet to answer: poll `/api/v1/orders/{access_token}`.\n\n"
+        "To retry safely, send the same request to the same site with the same `Idempotency-Key` or `access_token`. "
+        "Without either, a retry orders again. Reusing one for another request within 7 days gives 422."
+    ),
     is_mutating=True,
     can_return_404=True,
 )

@@ -166,6 +166,7 @@ class MoneyInput(ApiRequest, frozen=True, kw_only=True):
 
     minor: Annotated[int, Meta(ge=0, le=10**15, description="In minor currency units, such as cents.")]
     currency: Annotated[str, Meta(pattern="^[A-Z]{3}$", description="ISO 4217.")]
+    text: Annotated[str, describe_field("Ignored, so that an amount from a response can be sent back.")] = ""
 
 
 class PickupStopInput(ApiRequest, frozen=True, kw_only=True):
@@ -250,7 +251,7 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
             pattern="^([A-Za-z0-9_-]{28})?$",
             description=(
                 "Access token and idempotency key: 21 random bytes in base64url. Repeating it does not "
-                "create new orders."
+                "create new orders. It takes the place of the `Idempotency-Key` header."
             ),
         ),
     ] = ""

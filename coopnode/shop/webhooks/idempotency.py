@@ -1,4 +1,4 @@
-"""Idempotency keys for the admin API (draft-ietf-httpapi-idempotency-key-header).
+"""Idempotency keys for the admin API and the checkout (draft-ietf-httpapi-idempotency-key-header).
 
 A key is stored in the transaction of its request. It therefore exists exactly if the request took effect, and a
 concurrent repetition waits for the first one.
@@ -47,6 +47,13 @@ def find_previous(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int)
             code="idempotency_key_reused",
         )
     return record
+
+
+def claim_key(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int) -> None:
+    """Tie a key to its request, without a response. Raises NodeError if it belongs to a different one."""
+    if find_previous(tx, fingerprint, now_ms) is None:
+        record = IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, None)
+        tx.table(ApiTokenTable).save_request(record)
 
 
 def purge_expired(tx: Transaction, now_ms: int) -> None:

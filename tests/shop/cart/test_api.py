@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users import admin_sessions
+from coopnode.shop.webhooks import idempotency
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
@@ -69,12 +71,31 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     assert "customer" not in order, "only the documented fields"
     assert "description" not in order["history"][0], "only the documented fields"
     assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
+    await post_json(shop, "checkout", body | checkout_body(members[MILL], "w1", 3), 422)
     assert (await shop.perform(rpc(ListOrders)))["total"] == 1
     updated = await post_json(
         shop, f"orders/{ORDER_TOKEN}", {"order": order["id"], "action": "cancel", "data": {"reason": "Too much"}}
     )
     assert updated["orders"][0]["status"] == "canceled"
     assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
+
+
+async def test_idempotency_key_orders_once_and_opens_no_other_order(shop: RunningNode) -> None:
+    total = {"minor": 320, "currency": "EUR", "text": "3.20 EUR"}
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 2, max_total=total)
+
+    async def send(name: str, key: str = "8e03978e-40d5-43e8-bc93-6894a57f9324") -> Any:
+        request = body | {"customer": {"name": name}}
+        return (await shop.request("POST", "/api/v1/checkout", json=request, headers={"Idempotency-Key": key})).json()
+
+    for weak_key in ("", "order-1", "0" * 32):
+        assert "random UUID" in (await send("Gil", weak_key))["detail"]
+    responses = [*await asyncio.gather(send("Gil"), send("Gil")), await send("Gil")]
+    (token,) = {response["access_token"] for response in responses}
+    assert (await send("Eve"))["status"] == 422
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 1
+    await shop.node.write(lambda tx: idempotency.purge_expired(tx, 2**60))
+    assert (await send("Eve"))["access_token"] != token
 
 
 async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:

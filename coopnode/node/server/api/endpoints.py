@@ -54,6 +54,8 @@ class ApiEndpoint(Generic[ResponseT]):
     """Whether a node without a co-op responds with 409."""
     can_return_404: bool = False
     """Whether the resource may not exist."""
+    description: str = ""
+    """What a caller must know beyond the summary, in Markdown."""
 
     @property
     def method(self) -> str:
