@@ -159,6 +159,10 @@ def test_short_help_option_works_everywhere() -> None:
     ],
 )
 def test_bash_completion(words: str, expected: list[str], tmp_path: Path) -> None:
+    assert complete_in_bash(words, tmp_path).split() == expected
+
+
+def complete_in_bash(words: str, tmp_path: Path) -> str:
     executable = tmp_path / "coopnode"
     executable.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m coopnode "$@"\n')
     executable.chmod(0o755)
@@ -171,7 +175,7 @@ def test_bash_completion(words: str, expected: list[str], tmp_path: Path) -> Non
         echo "${{COMPREPLY[@]}}"
     """
     command = ["bash", "-c", script]
-    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.split() == expected
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 
 
 @pytest.mark.parametrize("shell", ["zsh", "fish"])
@@ -292,7 +296,7 @@ def test_every_option_matches_a_parameter_of_its_command() -> None:
     assert checked > 100
 
 
-def test_tab_completes_what_the_node_knows(tmp_path: Path) -> None:
+def test_tab_completes_what_the_node_knows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     member = NodeCli(tmp_path)
 
     def complete(line: str) -> list[str]:
@@ -309,4 +313,5 @@ def test_tab_completes_what_the_node_knows(tmp_path: Path) -> None:
     assert complete("order list --sku b") == ["B2"]
     assert complete(f"order ship {order[:2]}") == [order]
     assert complete("vote cast ") == [proposal[:8]]
-    assert complete("coop support M") == [r"Mill\ \$\(id\)"]
+    monkeypatch.setenv("HOME", str(member.home))
+    assert complete_in_bash("--home '~/' coop support M", tmp_path) == r"Mill\ \$\(id\)"

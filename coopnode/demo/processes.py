@@ -48,17 +48,21 @@ class DemoNode:
         self._log_path = path / "node.log"
         self._process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
-        """Start the process. `get_client` returns a client once it is ready."""
-        command = [sys.executable, "-m", "coopnode", "--home", str(self.data_dir.path), "run", "--with-stdin"]
+    def build_run_command(self) -> list[str]:
+        """Return the command that runs the node in the foreground."""
+        command = [sys.executable, "-m", "coopnode", "--home", str(self.data_dir.path), "run"]
         if self.url:  # A restarted node keeps the address that has been printed.
             command += ["--port", str(urlsplit(self.url).port)]
+        return command
+
+    def start(self) -> None:
+        """Start the process. `get_client` returns a client once it is ready."""
         self._client = None
         # This process's settings must not apply to the five nodes.
         environment = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
         with self._log_path.open("ab") as log:
             self._process = subprocess.Popen(  # noqa: S603 (our own program, no shell)
-                command,
+                [*self.build_run_command(), "--with-stdin"],
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=log,

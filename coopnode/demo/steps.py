@@ -154,6 +154,7 @@ class DemoScenario:
                 output.print_line(
                     f"{node.shop.name} has stopped; its log is in {node.data_dir.path}. The others go on."
                 )
+                output.print_line(f"Start it again in another terminal: {shlex.join(node.build_run_command())}")
 
     def print_new_emails(self) -> None:
         """Print the emails that the shops have sent to buyers since the last call."""

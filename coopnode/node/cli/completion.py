@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import closing
+from pathlib import Path
 
 import click
 from click.shell_completion import CompletionItem
@@ -29,7 +30,9 @@ def complete_value(context: click.Context, parameter: click.Parameter, typed: st
     """Return a parameter's values that start with *typed*. Never waits or prompts, and returns none on an error."""
     names = (name.strip("[].").lower().removesuffix("s") for name in (parameter.metavar, parameter.name) if name)
     list_values = next(filter(None, map(COMPLETIONS.find, names)), None)
-    data_dir = DataDirectory((context.find_root().params["home"] or get_default_data_dir()).absolute())
+    # The shell passes the words as they were typed. `Path.expanduser` would raise for an unknown user.
+    home = os.path.expandvars(context.find_root().params["home"] or get_default_data_dir())
+    data_dir = DataDirectory(Path(os.path.expanduser(home)).absolute())  # noqa: PTH111
     if list_values is None or not data_dir.exists():
         return []
     try:
@@ -46,7 +49,10 @@ def complete_value(context: click.Context, parameter: click.Parameter, typed: st
 
 def _escape(value: str) -> str:
     """Bash inserts a value as it is, so another member's name could become a command. Other shells quote it."""
-    return _ESCAPED.sub(r"\\\g<0>", value) if os.environ.get("_COOPNODE_COMPLETE") == "bash_complete" else value
+    if os.environ.get("_COOPNODE_COMPLETE") != "bash_complete":
+        return value
+    # Click's script uses `read` without -r, which removes one level of backslashes.
+    return _ESCAPED.sub(r"\\\g<0>", value).replace("\\", "\\\\")
 
 
 def list_skus(client: RpcClient, typed: str) -> dict[str, str]:

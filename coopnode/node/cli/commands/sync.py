@@ -107,7 +107,7 @@ def _wait_for_sync(client: RpcClient, deadline: float) -> SyncReport:
 
 def _describe_progress(report: SyncReport, total: int) -> str:
     if not report.transfers.streams:
-        return f"{report.peers_synced} of {output.pluralize(report.peers_contacted, 'node')} have responded."
+        return f"Comparing catalogs with {output.pluralize(report.peers_contacted, 'node')}..."
     totals = report.transfers.totals
     transfer = _format_transfer(report.records_in, total, report.bytes_in, totals)
     return f"{output.pluralize(totals.streams, 'catalog')}: {transfer}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import shlex
 import sys
 from pathlib import Path
@@ -160,12 +161,18 @@ def wait_for_vote(state: CliContext, proposal: str, goal: str, timeout_s: float 
 
 
 def _wait_for_stage(client: RpcClient, proposal: str, goal: str, timeout_s: float) -> ProposalView:
-    for waited_s in poll(timeout_s):
+    is_id = re.fullmatch("[0-9a-f]{1,64}", proposal.strip().lower())
+    arrival_timeout_s = min(timeout_s, ARRIVAL_TIMEOUT_S) if is_id else 0
+    for attempt, waited_s in enumerate(poll(timeout_s)):
         try:
             result = client.execute(rpc_schemas.GetProposal(proposal))
         except NodeError as error:
-            if error.code != "not_found" or waited_s >= min(timeout_s, ARRIVAL_TIMEOUT_S):
+            if error.code != "not_found" or waited_s >= arrival_timeout_s:
                 raise
+            if attempt == 0:
+                output.print_note(
+                    f"No proposal ID starts with '{proposal}' yet. Waiting up to {arrival_timeout_s:g} s for it."
+                )
             continue
         if result.state not in PENDING_STATES[goal]:
             return result

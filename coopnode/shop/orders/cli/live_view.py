@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from coopnode.node.cli.live_view import MAX_DETAILS
 from coopnode.node.cli.rpc_client import RpcClient
+from coopnode.shop.orders.descriptions import get_status_label
 from coopnode.shop.orders.rpc_schemas import ListOrders, OrderSummary
 
 
@@ -15,4 +16,5 @@ def list_latest_sales(client: RpcClient) -> list[str]:
 
 def _format_order(order: OrderSummary) -> str:
     total = order.total.text if order.total else ""
-    return ", ".join(filter(None, [order.number, order.customer_name or order.member_name, total, order.status]))
+    status = get_status_label(order.display_status)
+    return ", ".join(filter(None, [order.number, order.customer_name or order.member_name, total, status]))
