@@ -5,5 +5,8 @@ from coopnode.common.features import Module
 MODULE = Module(
     __name__,
     requires=["admin_api"],
-    routes={"openapi": ["/api/v1$", "/api/v1/openapi.json$"], "reference": ["/api-reference"]},
+    routes={
+        "openapi": ["/api$", "/api/$", "/api/v1$", "/api/v1/$", "/api/v1/openapi.json$"],
+        "reference": ["/api-reference"],
+    },
 )

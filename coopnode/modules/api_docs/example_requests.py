@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import quote, urlencode
 
 from coopnode.common.schemas import Json
+from coopnode.modules.api_docs.examples import PLACEHOLDERS
 from coopnode.node.server.api.endpoints import JSON, MSGPACK
 
 
@@ -55,6 +56,10 @@ class ExampleRequest:
             target = target.replace(example, quote(value, safe=""))
             body = body.replace(json.dumps(example), json.dumps(value))
         return replace(self, target=target, body=body)
+
+    def find_placeholders(self) -> dict[str, str]:
+        """Return the made-up values in the request, each with what belongs there."""
+        return {value: hint for value, hint in PLACEHOLDERS.items() if value in self.target + self.body}
 
     def to_curl(self) -> str:
         """Return a shell command, which reads the variables SHOP and TOKEN."""

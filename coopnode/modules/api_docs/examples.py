@@ -96,6 +96,30 @@ BODIES: dict[str, Json] = {
 }
 """By operation."""
 
+RESPONSE_EXCERPTS: dict[str, Json] = {
+    "checkout": {
+        "access_token": REQUIRED_PARAMETERS["access_token"],
+        "orders": [
+            {"id": ORDER_ID, "status": "accepted", "total": {"minor": 500, "currency": "EUR", "text": "5.00 EUR"}}
+        ],
+    }
+}
+"""The fields to read first, by operation."""
+
+PLACEHOLDERS = {
+    MEMBER: "a member's ID from /api/v1/members",
+    SKU: "a SKU from /api/v1/listings",
+    PRODUCT_ID: "a product's ID from /api/v1/products",
+    ORDER_ID: "an order's ID",
+    ROOM_TOKEN: "the access_token from POST /api/v1/rooms",
+    REQUIRED_PARAMETERS["access_token"]: "the access_token from POST /api/v1/checkout",
+    REQUIRED_PARAMETERS["id"]: "a proposal's ID from /api/v1/proposals",
+    REQUIRED_PARAMETERS["key"]: "a testimonial's key",
+    REQUIRED_PARAMETERS["storefront"]: "the key of one of that member's storefronts",
+    REQUIRED_PARAMETERS["number"]: "an invoice's number",
+}
+"""What a reader must put in the place of each made-up value."""
+
 
 def add_examples(operation: Json) -> None:
     """Add the examples to the parameters and the body of an OpenAPI operation."""

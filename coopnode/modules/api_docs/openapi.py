@@ -36,6 +36,7 @@ from coopnode.shop.webhooks.schemas import OrderWebhookPayload
 OPENAPI_VERSION = "3.1.0"
 PROBLEM_MEDIA_TYPE = "application/problem+json"
 SECURITY_SCHEME = "adminToken"
+INDEX_ALIASES = ("/api", "/api/", "/api/v1/")
 _SCHEMA_REF = "#/components/schemas/{name}"
 PROBLEM_DESCRIPTIONS = {
     400: "The request is invalid; `detail` gives the reason.",
@@ -92,6 +93,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return the links to the API's resources."""
         return web.Response(body=index, content_type=JSON)
 
+    async def redirect_to_index(_: web.Request) -> web.Response:
+        """Lead from a guessed address to the index."""
+        return web.Response(status=302, headers={"Location": INDEX.path})
+
+    yield from (web.get(path, redirect_to_index) for path in INDEX_ALIASES)
     yield from bind_operation(OPENAPI_DOCUMENT, get_openapi_document)
     yield from bind_operation(INDEX, get_index)
 

@@ -19,10 +19,10 @@ from coopnode import __version__
 from coopnode.common.schemas import Json
 from coopnode.modules.api_docs import examples
 from coopnode.modules.api_docs.example_requests import ExampleRequest
-from coopnode.modules.api_docs.openapi import SECURITY_SCHEME, build_openapi
+from coopnode.modules.api_docs.openapi import PROBLEM_DESCRIPTIONS, SECURITY_SCHEME, build_openapi
 from coopnode.node.catalog.models import SearchQuery
 from coopnode.node.server.api.catalog import parse_search_text
-from coopnode.node.server.api.endpoints import list_endpoints
+from coopnode.node.server.api.endpoints import JSON, list_endpoints
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.shop.site import rendering
@@ -40,6 +40,8 @@ class ReferenceEntry:
     text: str
     summary: str = ""
     example: ExampleRequest | None = None
+    details: str = ""
+    """What the entry's own page repeats from others. Searches and the one-page reference leave it out."""
 
     def to_markdown(self, level: int) -> str:
         """Return the entry under a heading of this level."""
@@ -50,6 +52,12 @@ class ReferenceEntry:
         """Return whether the entry contains all words."""
         text = f"{self.heading} {self.summary} {self.text}".casefold()
         return all(word in text for word in search_text.casefold().split())
+
+    def rank(self, search_text: str) -> tuple[int, ...]:
+        """Return a sort key that prefers words at the start of a path segment, then in the heading or the summary."""
+        words = search_text.casefold().split()
+        places = (("/", self.heading), ("", self.heading), ("", self.summary))
+        return tuple(sum(prefix + word not in text.casefold() for word in words) for prefix, text in places)
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -64,7 +72,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         search_text = parse_search_text(request)
 
         def build(*_: object) -> Json:
-            sections = _group_by_section(entry for entry in _get_entries().values() if entry.matches(search_text))
+            matches = [entry for entry in _get_entries().values() if entry.matches(search_text)]
+            sections = _group_by_section(sorted(matches, key=lambda entry: entry.rank(search_text)))
             contents = _join_blocks(f"## {title}\n\n{_format_links(entries)}" for title, entries in sections.items())
             return {"reference": _render_html(contents), "search_text": search_text, "example": None}
 
@@ -81,7 +90,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             is_read_only = example is not None and (example.method == "GET" or example.target in read_only_posts)
             if example and is_read_only:  # One click must not order or delete a real product.
                 example = example.substitute(_find_real_values(services, tx))
-            reference = _render_html(entry.to_markdown(2))
+            reference = _render_html(_join_blocks([entry.to_markdown(2), entry.details]))
             return {"reference": reference, "search_text": "", "example": example, "is_read_only": is_read_only}
 
         return await rendering.render_page(node, request, "api_reference.html", build)
@@ -107,6 +116,8 @@ def _render_html(markdown: str) -> Markup:
     from markdown_it import MarkdownIt  # slow to import
 
     parser = MarkdownIt("commonmark", {"html": False}).enable("table")
+    # Unlike MkDocs, this parser ends a table cell at a bar even inside a code span.
+    markdown = re.sub(r"`[^`\n]*`", lambda span: span[0].replace("|", r"\|"), markdown)
     tokens = parser.parse(markdown.replace("](#", f"]({PATH}/"))
     for token, following in pairwise(tokens):
         if token.type == "heading_open":
@@ -137,6 +148,7 @@ def _iter_entries(document: Json) -> Iterator[ReferenceEntry]:
                 text=_join_blocks(_iter_operation_blocks(operation)),
                 summary=escape_html(operation["summary"]),
                 example=ExampleRequest.from_operation(method, path, operation),
+                details=_join_blocks(_iter_detail_blocks(operation, document["components"])),
             )
     for name, methods in document["webhooks"].items():
         text = _join_blocks(_iter_operation_blocks(methods["post"]))
@@ -170,6 +182,7 @@ def _iter_schema_blocks(schema: Json) -> Iterator[str]:
 
 
 def _iter_operation_blocks(operation: Json) -> Iterator[str]:
+    yield operation.get("description", "")
     for requirement in operation.get("security", ()):
         yield "Scopes: " + ", ".join(f"`{scope}`" for scope in requirement[SECURITY_SCHEME])
     parameters = [param for param in operation["parameters"] if "$ref" not in param]
@@ -180,6 +193,20 @@ def _iter_operation_blocks(operation: Json) -> Iterator[str]:
     for status, response in operation["responses"].items():
         if status.startswith("2"):
             yield f"Response {status}: {_format_content(response) or response['description']}"
+
+
+def _iter_detail_blocks(operation: Json, components: Json) -> Iterator[str]:
+    responses = operation["responses"]
+    for title, message in (("Request", operation.get("requestBody", {})), ("Response", responses["200"])):
+        if schema := message.get("content", {}).get(JSON, {}).get("schema"):
+            yield f"### {title} fields"
+            yield from _iter_schema_blocks(components["schemas"][schema["$ref"].rpartition("/")[2]])
+    if excerpt := examples.RESPONSE_EXCERPTS.get(operation["operationId"]):
+        yield f"### Example response, shortened\n\n```json\n{json.dumps(excerpt, indent=2)}\n```"
+    yield "### Errors"
+    yield "\n".join(
+        f"- **{status}** {text}" for status, text in PROBLEM_DESCRIPTIONS.items() if str(status) in responses
+    )
 
 
 def _format_content(message: Json) -> str:

@@ -50,3 +50,12 @@ async def test_reference_is_searched_by_summary_and_field(node: RunningNode) -> 
         page = (await node.get(f"/api-reference?q={words}")).text
         assert re.findall('<li><a href="/api-reference/([^"]+)"', page) == [anchor]
     assert "Nothing matches" in (await node.get("/api-reference?q=zebra")).text
+
+
+async def test_reference_ranks_paths_first_and_explains_an_endpoint_on_its_page(node: RunningNode) -> None:
+    page = (await node.get("/api-reference?q=refund")).text
+    assert re.findall('<li><a href="/api-reference/([^"]+)"', page)[0] == "post-apiv1adminordersorderrefunds"
+    assert "<code>Size:M|Color:Red</code>" in (await node.get("/api-reference/get-apiv1listings")).text
+    page = (await node.get("/api-reference/post-apiv1checkout")).text
+    for text in ("Idempotency-Key", "billing_address", "status_url", "rejected", ">429<", "ID from /api/v1/members"):
+        assert text in page

@@ -14,6 +14,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.api_docs import openapi
+from coopnode.modules.api_docs.openapi import INDEX_ALIASES
 from coopnode.node.catalog.product_api_schemas import ListingSearchRequest
 from coopnode.node.catalog.schemas import ListingProofRequest
 from coopnode.node.p2p.join import APPLICATIONS_PATH
@@ -50,6 +51,7 @@ def test_api_routes_match_the_description() -> None:
         if route.resource is not None and route.method in ("GET", "POST", "PUT", "PATCH", "DELETE")
     }
     api_routes = {(method, path) for method, path in routes if path.startswith(("/api/", "/coop/", "/gossip/"))}
+    api_routes = {(method, path) for method, path in api_routes if path not in INDEX_ALIASES}
     paths = openapi.build_openapi("1")["paths"]
     assert {(method, path) for path, methods in paths.items() for method in methods} == {
         (method, path) for method, path in api_routes if path not in UNDESCRIBED_PATHS
@@ -141,6 +143,11 @@ def test_longest_query_fits_the_url_limit() -> None:
 async def test_index_leads_to_resources_that_name_a_typo(net: InMemoryCoop) -> None:
     async with populated_coop(net) as scene:
         index = await scene.node.json("/api/v1")
+        for path in INDEX_ALIASES:
+            response = await scene.node.request("GET", path)
+            assert response.headers["Location"] == "/api/v1"
+        for query in ("listings?sort=distance", "products?within_m=0"):
+            assert "near=" in (await scene.node.json(f"/api/v1/{query}"))["note"]
         assert index["resources"]["members"] == "/api/v1/members{?limit,offset}"
         assert (await scene.node.get(index["reference_url"])).status == 200
         for endpoint in list_endpoints():

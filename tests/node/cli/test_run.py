@@ -65,11 +65,9 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
         assert member.run_json("vote", "cast", poll, "abstain")["state"] == "notice"
         assert "not open yet" in member.run_failing("vote", "wait", poll, "--until", "open", "--timeout", "0")
-        assert "Waiting up to 0.5 s" in member.run_failing("vote", "wait", "f" * 16, "--timeout", "0.5")
+        assert "Waiting up to 0.5 s" in member.invoke("vote", "wait", "f" * 16, "--timeout", "0.5").stderr
         for malformed in ("xyz", ""):
-            error = member.run_failing("vote", "wait", malformed)
-            assert "No proposal ID" in error
-            assert "Waiting" not in error
+            assert member.invoke("vote", "wait", malformed).stderr.startswith("Error: No proposal ID")
         assert len(member.run_json("vote", "show")["proposals"]) == 1
         assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["runtime"]["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"

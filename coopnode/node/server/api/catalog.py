@@ -25,7 +25,7 @@ from coopnode.node.catalog.schemas import ListingDetailRequest, ListingProofRequ
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import endpoints
 from coopnode.node.server.api.routing import bind_operation, parse_query
-from coopnode.node.server.api.search_queries import to_listing_query
+from coopnode.node.server.api.search_queries import add_location_note, to_listing_query
 from coopnode.node.server.headers import CACHEABLE_KEY
 from coopnode.node.server.middleware.responses import matches_etag, prefers_type
 from coopnode.node.server.monitoring import peer_status
@@ -57,6 +57,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
             page = listing_lookup.search_listings(node, tx, catalog, query, params.limit, params.offset)
+            page["note"] = add_location_note(page["note"], params)
             return page | {"listings": [add_links(catalog, listing) for listing in page["listings"]]}
 
         etag_suffix = "" if query.is_text_only else get_hourly_etag_suffix(node)

@@ -30,7 +30,7 @@ from coopnode.node.server.api.catalog import (
     respond_from_snapshot,
 )
 from coopnode.node.server.api.routing import bind_operation, parse_query
-from coopnode.node.server.api.search_queries import to_offer_query, to_product_query
+from coopnode.node.server.api.search_queries import add_location_note, to_offer_query, to_product_query
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
@@ -50,7 +50,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             payload = format_results(catalog, services.search.search(tx, query))
-            return payload | {"note": listing_lookup.get_outage_note(node)}
+            return payload | {"note": add_location_note(listing_lookup.get_outage_note(node), params)}
 
         return await respond(request, build, etag_suffix=get_hourly_etag_suffix(node))
 
@@ -73,7 +73,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             service = services.search
             seller = bytes.fromhex(params.described_by)
             comparison = None if product_id is None else service.compare_offers(tx, product_id, query, seller=seller)
-            origin = {"note": listing_lookup.get_outage_note(node)}
+            origin = {"note": add_location_note(listing_lookup.get_outage_note(node), params)}
             product = _format_comparison(service, tx, catalog, comparison)
             return {"id": str(product_id), **product, "coverage": catalog.get_coverage(), **origin}
 

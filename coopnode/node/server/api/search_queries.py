@@ -52,6 +52,13 @@ def to_product_query(params: product_api_schemas.ProductSearchRequest) -> models
     )
 
 
+def add_location_note(note: str, params: product_api_schemas.OfferFilterRequest) -> str:
+    """Extend a response's note if a distance lacks its origin. Release 0.3 accepted that, so it is no error."""
+    if params.near or (params.sort != "distance" and params.within_m is None):
+        return note
+    return f"{note} Sorting or filtering by distance needs a location, such as near=52.52,13.405.".lstrip()
+
+
 def _parse_buyer_location(params: product_api_schemas.OfferFilterRequest) -> models.SearchLocation | None:
     if not params.near:
         return None

@@ -272,7 +272,7 @@ async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
     ("path", "status", "kind"),
     [
         ("/api/v1/nothing", 404, "not_found"),
-        ("/api/v1/", 404, "not_found"),
+        ("/api/v2", 404, "not_found"),
         ("/api/v1/listings?limit=0", 400, "bad_input"),
         ("/api/v1/listings?limit=-1", 400, "bad_input"),
         ("/api/v1/listings?limit=101", 400, "bad_input"),
