@@ -10,12 +10,10 @@ import pytest
 from coopnode.modules.goal_rooms import filters as goal_room_filters
 from coopnode.modules.goal_rooms import parsing as room_parsing
 from coopnode.protocol.durations import DAY_MS
+from coopnode.shop.orders.offer_forms import format_number_input
 from coopnode.shop.site.filters import FILTERS
 
 pytestmark = pytest.mark.quick
-
-
-DAY_MS = DAY_MS
 
 
 def make_metric(baseline: str | None, target: str, *values: str) -> Any:
@@ -61,7 +59,7 @@ def test_scenarios_and_the_target_share_one_scale() -> None:
 
 def test_prefilled_number_is_read_back_unchanged() -> None:
     for value in ("1.125", "-12.5", "1125"):
-        assert room_parsing.parse_decimal(goal_room_filters.format_number_input(value)) == value
+        assert room_parsing.parse_decimal(format_number_input(value)) == value
 
 
 def test_figures_are_rounded_to_significant_digits() -> None:
