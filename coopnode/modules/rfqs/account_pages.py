@@ -73,6 +73,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def accept(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Order a quote, or ask for its approval."""
         fields = [form.get(name, "").strip() for name in ("quote", "cost_center", "purchase_order_number")]
+        fields.append(form.get(f"payment_{form.get('quote')}", ""))
         user_id = session.user.user_id
         reference = request.match_info["id"]
         purchase = await node.run_action(

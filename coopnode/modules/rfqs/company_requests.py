@@ -8,6 +8,7 @@ import msgspec
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale_tag
+from coopnode.common.money import format_minor
 from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.service import PurchaseRequest
@@ -18,6 +19,8 @@ from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import QuotedPayment
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -27,6 +30,7 @@ from coopnode.shop.orders import loading, seen_goods
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments.methods import choose_payment_method
 
 RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
 
@@ -60,9 +64,11 @@ def accept_quote(
     quote_id: str,
     cost_center: str = "",
     purchase_order_number: str = "",
+    payment_method: str = "",
 ) -> PurchaseRow:
     """Order the quote that the user has seen, or ask for approval. A second call returns the same purchase.
 
+    *payment_method* names one of the quote's methods, by default the first.
     Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
     """
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
@@ -78,14 +84,24 @@ def accept_quote(
     if sent is None or quote is None:
         raise NotFoundError("Order not found.")
     items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
+    choice = choose_payment_method(quote, {"shipping_method": 0}, payment_method)
+    payment: QuotedPayment = quote["payment_methods"][choice["payment_method"]] if choice else {}
     limit = PriceLimit(
         compute_quote_total(quote, 0).total_minor,
         quote["currency"],
         quote["shipping_methods"][0]["name"],
+        min_payment_days=payment.get("due_days", 0),
         seen_lines=seen_goods.from_lines(quote["lines"]),
     )
+    draft = SellerOrderDraft(
+        bytes.fromhex(answer.member),
+        tuple(items.items()),
+        limit,
+        payment_method=payment.get("name", ""),
+        offer_id=quote["offer"],
+    )
     request = PurchaseRequest(
-        (SellerOrderDraft(bytes.fromhex(answer.member), tuple(items.items()), limit, offer_id=quote["offer"]),),
+        (draft,),
         loading.load_guest_contact(tx, context, thread_id)[0].shipping_address,
         cost_center,
         purchase_order_number,
@@ -111,10 +127,17 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
 def notify_requester(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
     """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
     sent = tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
-    if sent is None or not sent.requester:
+    if sent is None or not sent.requester or order.quote is None:
         return
     tx.table(SentRfqTable).save(replace(sent, requester=""))
+    name = context.get_trading_names(tx).get_name(get_party_member_id(order.seller))
+    subject = Message("New quote from {name}", name=name)
+    text = Message(
+        "{name} has quoted {total} for your request “{title}”:",
+        name=name,
+        total=format_minor(compute_quote_total(order.quote, 0).total_minor, order.currency),
+        title=(order.request or {})["rfq"]["title"],
+    )
     for user in users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER):
         if user.email == sent.requester:
-            text = Message("A seller has answered your request “{title}”:", title=(order.request or {})["rfq"]["title"])
-            notifications.queue_email(tx, context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}")
+            notifications.queue_email(tx, context, user, subject, text, f"{RFQS_PATH}/{rfq_id.hex()}")

@@ -7,10 +7,12 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from coopnode.common.units import BaseUnit
+from coopnode.modules.rfqs.item_text import ItemParts, split_item
 from coopnode.modules.rfqs.rpc_schemas import RfqAnswer
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.node.catalog.unit_prices import get_listing_amount, get_pack_amount, parse_title_amount
 from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
 
 _MICRO = 1_000_000
@@ -22,6 +24,22 @@ class RequestedItem(NamedTuple):
     description: str
     quantity: Quantity
 
+    @property
+    def parts(self) -> ItemParts:
+        """The line that offers the item as it is described."""
+        parts = split_item(self.description)
+        if parts.quantity != self.quantity:  # The buyer's node has read it differently.
+            parts = ItemParts(self.quantity, self.description)
+        return parts._replace(title=truncate_title(parts.title))
+
+    def is_offered_as_described(self, line: QuoteLine) -> bool:
+        """Return whether a line has the item's own words and unit, rather than a product of the seller."""
+        if not line["sku"].startswith("#") or "pack_milli" in line:
+            return False
+        parts = self.parts
+        whole = (truncate_title(self.description), "")  # as release 0.3 offers it
+        return (line["title"], line.get("unit", "")) in ((parts.title, parts.unit), whole)
+
 
 class NeededQuantity(NamedTuple):
     """How many of a product's units of sale make up a requested item."""
@@ -29,6 +47,11 @@ class NeededQuantity(NamedTuple):
     quantity: Fraction
     is_certain: bool = True
     """False if a measure was requested and the product does not state its size."""
+
+
+def truncate_title(text: str) -> str:
+    """Return as much of a text as fits in the title of a quote's line."""
+    return text.encode()[:MAX_TITLE_BYTES].decode(errors="ignore").strip()
 
 
 def list_requested_items(request: RequestBody) -> list[RequestedItem]:
@@ -40,7 +63,7 @@ def list_requested_items(request: RequestBody) -> list[RequestedItem]:
 def compute_needed_quantity(item: RequestedItem, line: QuoteLine) -> NeededQuantity:
     """Return the quantity that a line needs to cover an item: 8 for "200 kg rye" in sacks of 25 kg."""
     count = Fraction(item.quantity)
-    is_as_described = line["sku"].startswith("#") and item.description.startswith(line["title"])
+    is_as_described = item.is_offered_as_described(line)
     parsed = parse_line(item.description)
     if is_as_described or item.description.endswith(f"[{line['sku']}]") or not (parsed and parsed.quantity):
         return NeededQuantity(count)

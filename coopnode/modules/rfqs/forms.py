@@ -69,7 +69,13 @@ def build_answer_form(tx: Transaction, context: NodeContext, order: OrderState) 
     items = dict(enumerate(comparison.list_requested_items(request)))
     form = {f"lines.{row}.quantity": offer_forms.format_number_input(str(item.quantity)) for row, item in items.items()}
     if (offer := offers.find_offer(tx, order)) is not None:
-        return form | offer_forms.build_fields(terms, offer, dict((order.quote or {}).get("rfq_lines", ())))
+        rows = dict((order.quote or {}).get("rfq_lines", ()))
+        form |= offer_forms.build_fields(terms, offer, rows)
+        for offered in offer.lines:
+            row = rows.get(offered["sku"])
+            if row in items and items[row].is_offered_as_described(offered):
+                form[f"lines.{row}.item"] = ""  # Its title could be taken for a SKU.
+        return form
     lines = {row: line for row, item in items.items() if (line := _suggest_line(tx, context, terms, item))}
     return form | offer_forms.suggest_fields(terms, lines, request)
 

@@ -24,7 +24,6 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import descriptions, offer_forms, offers, seller_automation
@@ -165,7 +164,8 @@ def _parse_line(
     tax = line.tax_rate.strip()
     if not sku and not tax:
         raise InvalidInputError("Item {number} needs one of your SKUs, or else a tax rate.", number=line.item)
-    title = (sku or item.description).encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
+    parts = item.parts
+    title = comparison.truncate_title(sku) or parts.title
     return offer_forms.OfferLineInput(
         number=line.item,
         sku=sku,
@@ -173,6 +173,7 @@ def _parse_line(
         quantity=parse_quantity_input(line.quantity) if line.quantity.strip() else item.quantity,
         price=line.unit_price.strip(),
         tax=tax,
+        unit=parts.unit if title.casefold() == parts.title.casefold() else "",  # Other goods may come in packs.
     )
 
 

@@ -16,6 +16,7 @@ from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.payments.schemas import PaymentOptionSchema
 
 # Requests to chosen sellers
 
@@ -36,6 +37,8 @@ class OfferedItem(Struct):
     """If it is more or less than requested, what the requested amount would cost at this net price."""
     weight_tolerance_bp: int = 0
     """By how much the seller may raise the quantity, and with it the amount, after the order."""
+    unit: str = ""
+    """The code of the quantity's measure; empty if it is counted."""
 
 
 class RfqQuote(Struct):
@@ -53,6 +56,8 @@ class RfqQuote(Struct):
     delivery_date: str = ""
     """The earliest day, if the seller names one."""
     payment_terms: str = ""
+    payment_methods: tuple[PaymentOptionSchema, ...] = ()
+    """Those that go with its delivery."""
 
     @property
     def is_complete(self) -> bool:
@@ -86,6 +91,15 @@ class RfqView(Struct):
     until_ms: int | None
     """When the buyer wants the answers."""
     answers: list[RfqAnswer]
+
+    @property
+    def ranked_answers(self) -> list[RfqAnswer]:
+        """The answers with valid quotes first, led by the lowest, since a phone shows only one or two."""
+
+        def get_rank(answer: RfqAnswer) -> tuple[bool, ...]:
+            return answer.quote is None, answer.status in ("expired", "rejected", "canceled"), not answer.is_lowest
+
+        return sorted(self.answers, key=get_rank)
 
     @property
     def is_open(self) -> bool:

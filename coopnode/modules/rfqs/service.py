@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from fractions import Fraction
 from math import floor
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import get_locale_tag
-from coopnode.common.money import parse_quantity_input
 from coopnode.modules.companies import company_keys
 from coopnode.modules.companies.tables import CompanyRow
 from coopnode.modules.rfqs import comparison
+from coopnode.modules.rfqs.item_text import split_item
 from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
 from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.node.catalog.unit_prices import get_measure_unit
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -46,7 +44,6 @@ MEMBER_ACCOUNT = -1
 """Stands for this node's member where a company has its account ID."""
 EXPIRED = "expired"
 OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED)
-_LEADING_NUMBER = re.compile(r"[0-9][0-9.,]*(?=[\s×x])")
 
 
 def send_rfq(
@@ -84,7 +81,7 @@ def send_rfq(
         thread_id = buyer_automation.request_quote(
             mailbox,
             seller,
-            [(f"#{number}", _read_quantity(item)) for number, item in enumerate(items, 1)],
+            [(f"#{number}", split_item(item).quantity) for number, item in enumerate(items, 1)],
             fields,
             customer,
             rfq_id,
@@ -93,13 +90,6 @@ def send_rfq(
         )
         tx.table(SentRfqTable).save(SentRfqRow(thread_id, rfq_id, account_id, requester, now_ms))
     return rfq_id
-
-
-def _read_quantity(item: str) -> Quantity:
-    """Return the number that an item starts with, or 1."""
-    with suppress(InvalidInputError):
-        return ((match := _LEADING_NUMBER.match(item)) and parse_quantity_input(match[0])) or 1
-    return 1
 
 
 def list_rfqs(tx: Transaction, context: NodeContext, account_id: int) -> list[RfqView]:
@@ -189,7 +179,7 @@ def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem
             line.tax_included,
             PriceSchema.from_minor(net_minor, currency),
         )
-        item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices)
+        item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices, unit=get_measure_unit(line.quoted))
         item.weight_tolerance_bp = max(
             other.get("weight_tolerance_bp", 0) for other in quote["lines"] if other["sku"] == sku
         )
@@ -202,8 +192,10 @@ def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem
             item.covered_percent = None
         items[position] = item
     days = get_quoted_days(quote, 0)
-    payments = map(build_payment_option, quote.get("payment_methods", ()))
-    is_shipped = quote["shipping_methods"][0]["kind"] != ShippingKind.PICKUP
+    shipping = quote["shipping_methods"][0]
+    options = map(build_payment_option, quote.get("payment_methods", ()))
+    payments = tuple(option for option in options if option.suits(shipping["kind"], shipping["name"]))
+    is_shipped = shipping["kind"] != ShippingKind.PICKUP
     return RfqQuote(
         order.quote_id.hex(),
         items,
@@ -216,4 +208,5 @@ def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem
         payment_terms=" / ".join(
             describe_payment_method(method.name, method.kind, method.due_days) for method in payments
         ),
+        payment_methods=payments,
     )

@@ -54,6 +54,8 @@ class OfferLineInput(Struct, frozen=True, kw_only=True):
     tax: str
     """A percentage that is added to the price of something outside the catalog."""
     is_service: bool = False
+    unit: str = ""
+    """The code of the measure in which something outside the catalog is sold; empty for pieces."""
 
 
 class OfferTermsInput(Struct, frozen=True, kw_only=True):
@@ -156,7 +158,7 @@ def _parse_line(terms: SellerTerms, line: OfferLineInput, currency: str, *, is_n
         raise InvalidInputError("Line {number} has no catalog price. Enter a price.", number=line.number)
     sku = f"#{line.number}" if listing is None and line.title else line.sku
     tax_included = tax_bp is None and not is_net
-    return OfferItem(sku, line.quantity, price_minor, line.title, tax_bp, tax_included, line.is_service)
+    return OfferItem(sku, line.quantity, price_minor, line.title, tax_bp, tax_included, line.is_service, line.unit)
 
 
 def _parse_delivery_date(context: NodeContext, text: str) -> str:

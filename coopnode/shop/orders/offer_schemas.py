@@ -26,6 +26,8 @@ class OfferItem(Struct, frozen=True, omit_defaults=True):
     tax_bp: int | str | None = None
     tax_included: bool = True
     is_service: bool = False
+    unit: str = ""
+    """The code of the measure in which something outside the catalog is sold; empty for pieces."""
 
 
 class SellerOffer(Struct, frozen=True, omit_defaults=True):

@@ -145,6 +145,7 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
         "tax_included": item.tax_included,
     }
     fields |= {"fulfillment": records.SERVICE} if item.is_service else {}
+    fields |= {"unit": item.unit} if item.unit else {}
     tax_bp = terms.get_default_tax(fields).get("tax_bp") if item.tax_bp is None else item.tax_bp
     return fields if tax_bp is None else fields | {"tax_bp": tax_bp}
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.rfqs import company_requests, forms, operations
 from coopnode.modules.rfqs.comparison import RequestedItem, compute_needed_quantity
+from coopnode.modules.rfqs.item_text import split_item
 from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, SendRfq
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import stock_ledger
@@ -16,7 +18,7 @@ from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.modules.companies.company_environment import ADMIN, CompanyEnvironment
-from tests.modules.rfqs.quoting import FLOUR_LINE, get_quote_id, quote, send
+from tests.modules.rfqs.quoting import FLOUR_LINE, get_quote_id, quote, send, view
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.order_environment import ADDRESS, FLOUR, run
@@ -160,3 +162,41 @@ async def test_request_is_listed_and_its_order_waits_for_the_seller(env: Company
     env.shop.post.retry_now("bert")
     env.shop.post.deliver_all()
     assert env.shop.net.run_operation("anna", rpc(ListRfqQuotes))["received"] == []
+
+
+@pytest.mark.parametrize(
+    ("description", "parts"),
+    [
+        ("40 kg wheat flour", (40, "wheat flour", "KGM")),
+        ("40kg of wheat flour", (40, "wheat flour", "KGM")),
+        ("2,5 l d'huile", (2.5, "huile", "LTR")),
+        ("4 x 25 kg rye", (4, "25 kg rye", "")),
+        ("10 sacks of rye", (10, "sacks of rye", "")),
+        ("2 xylophones", (2, "xylophones", "")),
+        ("10mm bolts", (1, "10mm bolts", "")),
+        ("25 kg rye x 4", (1, "25 kg rye x 4", "")),
+        ("500 g yeast", (500, "yeast", "GRM")),
+        ("2 t rye", (2, "rye", "TNE")),
+        ("Oven setup", (1, "Oven setup", "")),
+    ],
+)
+def test_item_is_split_into_quantity_title_and_unit(description: str, parts: object) -> None:
+    assert split_item(description) == parts
+
+
+def test_goods_outside_the_catalog_keep_their_unit_through_a_revision(env: CompanyEnvironment) -> None:
+    order = ask(env, "40 kg flour")  # Anna also has the SKU "flour".
+    quote(env, "anna", {"item": 1, "sku": "", "unit_price": "1.70", "tax_rate": "7"}, currency="EUR")
+    context = env.shop.net["anna"].context
+    form = context.database.read(
+        lambda tx: forms.build_answer_form(tx, context, operations.find_received(tx, order)[1])
+    )
+    quote(env, "anna", *msgspec.to_builtins(forms.parse_answer(form | {"order": order}).lines), currency="EUR")
+    (line,) = env.shop.send_event("bert", order, "place_order")["lines"]
+    assert (line["quantity"], line["unit"], line["title"]) == (40, "KGM", "flour")
+
+
+def test_quotes_are_shown_before_missing_answers(env: CompanyEnvironment) -> None:
+    rfq = send(env)
+    quote(env, "cleo", {"item": 1, "sku": "", "unit_price": "1.70", "tax_rate": "7"}, currency="EUR")
+    assert [answer.member_name for answer in view(env, rfq).ranked_answers] == ["cleo", "anna"]
