@@ -11,12 +11,14 @@ from playwright.async_api import Page, expect
 
 from coopnode.common.features import get_modules
 from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
+from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
@@ -80,6 +82,8 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
     coop = create_default_coop(tmp_path)
     async with running_node(coop.shops[0]) as shop:
         await sign_in_to_company(page, shop)
+        for method in ({"kind": "transfer", "iban": "DE89370400440532013000"}, {"kind": "invoice"}, {"kind": "pickup"}):
+            await shop.perform(rpc(AddPaymentMethod), method=method)
         await page.goto(f"{shop.url}/account/company/rfqs")
         await page.get_by_label("Title").fill("Flour for the spring")
         await page.get_by_label("Items").fill("10 sacks of wheat flour, 25 kg\n1 silo cleaning\n50 kg spelt")
@@ -105,7 +109,11 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
 
         await page.goto(comparison)
         await page.get_by_label("Choose The Mill").check()
+        await expect(page.get_by_label("Pay at pickup")).to_have_count(0)
+        await page.get_by_role("radio", name="Invoice").check()
         await check_page(page, "rfq-comparison")
         await page.get_by_role("button", name="Order with obligation to pay").click()
         await expect(page.get_by_text("€310.20").first).to_be_visible()
+        (sale,) = (row for row in (await shop.node.execute(ListOrders(side="seller"))).orders if row.number)
+        assert sale.display_status == "accepted", "it does not await a transfer"
     coop.close()
