@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from itertools import takewhile
 from typing import Final, Literal, TypeVar
 
@@ -154,8 +155,24 @@ def get_payment_status(order: OrderState) -> PaymentStatusName:
 
 
 def is_awaiting_payment(order: OrderState) -> bool:
-    """Return whether an order was to be paid in advance and is not, so that its goods should stay in the shop."""
-    return get_payment_kind(order) in PREPAID_KINDS and get_payment_status(order) in OPEN_STATUSES
+    """Return whether an order was to be paid in advance and is not, so that its goods should stay in the shop.
+
+    What final weights have added is owed, but holds nothing up: the buyer could not have paid it in advance.
+    """
+    if get_payment_kind(order) not in PREPAID_KINDS or get_payment_status(order) not in OPEN_STATUSES:
+        return False
+    return get_balance_minor(order) > _get_overweight_minor(order)
+
+
+def _get_overweight_minor(order: OrderState) -> int:
+    """Return the price of what the seller supplies beyond the quantities that the buyer has agreed to."""
+    if all(line.accepted <= line.ordered for line in order.lines):
+        return 0
+    lines = tuple(
+        replace(line, accepted=max(min(line.accepted, line.ordered), line.canceled + line.returned))
+        for line in order.lines
+    )
+    return order.total.total_minor - replace(order, lines=lines).total.total_minor
 
 
 def mark_overdue(status: _StatusT, due_ms: int | None, now_ms: int) -> _StatusT | Literal["overdue"]:
@@ -170,7 +187,7 @@ def get_due_ms(order: OrderState) -> int | None:
     """
     if get_payment_status(order) not in OPEN_STATUSES:
         return None
-    if get_payment_kind(order) in PREPAID_KINDS and "due_days" in (method := order.payment_method or {}):
+    if is_awaiting_payment(order) and "due_days" in (method := order.payment_method or {}):
         accepted = next(iter_events(order, OrderEventKind.ACCEPT), None)
         return (
             None if accepted is None else _get_prepayment_due_ms(order, accepted.message.sent_at_ms, method["due_days"])

@@ -15,6 +15,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, stock_shop
 from tests.support.order_environment import ADDRESS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
@@ -189,3 +190,19 @@ def test_refund_for_a_requested_return_is_not_due_again(
     shop.send_event("anna", order, "refund", amount_minor=refund_minor)
     view = shop.send_event("anna", order, "receive_return", lines=[[0, 1]])
     assert (view["total"]["minor"], view["balance_due"]["minor"]) == (total_minor, 0)
+
+
+@pytest.mark.parametrize(
+    ("paid_minor", "weight", "is_held"), [(747, "0.32", False), (746, "0.32", True), (747, "0.5", True)]
+)
+def test_final_weight_alone_does_not_hold_up_a_prepaid_order(
+    shop: OrderEnvironment, paid_minor: int, weight: str, *, is_held: bool
+) -> None:
+    shop.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": "transfer"})
+    order = pick_up(shop, ("CHEESE", "0.3"))
+    shop.send_event("anna", order, "confirm_payment", amount_minor=paid_minor)
+    if amend(shop, order, ("CHEESE", weight))["pending_amendment"]:
+        answer(shop, order)
+    assert [shop.view_order(name, order)["is_awaiting_payment"] for name in ("anna", "bert")] == [is_held] * 2
+    if not is_held:
+        assert shop.send_event("anna", order, "shipment", status="ready")["balance_due"]["minor"] == 50
