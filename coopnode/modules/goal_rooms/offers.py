@@ -44,7 +44,8 @@ from coopnode.shop.orders.offer_forms import OfferLineInput, OfferTermsInput, bu
 from coopnode.shop.orders.offer_schemas import SellerOffer
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.orders.tables.offers import OfferTable
-from coopnode.shop.payments.status import get_method_kind
+from coopnode.shop.orders.tables.orders import OrderRow
+from coopnode.shop.payments.status import PREPAID_KINDS, get_method_kind
 from coopnode.shop.payments.views import describe_payment_method
 
 log = logging.getLogger(__name__)
@@ -100,6 +101,13 @@ def describe_payment(offer: SellerOffer) -> str:
     if offer.payment is None:
         return _("Monthly statement")
     return describe_payment_method(offer.payment["name"], get_method_kind(offer.payment), offer.payment.get("due_days"))
+
+
+def needs_prepayment(offer: SellerOffer, order: OrderRow) -> bool:
+    """Return whether the buyer has yet to pay an offer's order in advance, also before the seller has confirmed it."""
+    if order.number:
+        return order.display_status == "awaiting_payment"
+    return offer.payment is not None and offer.payment["kind"] in PREPAID_KINDS and order.payment_status != "paid"
 
 
 def decode_quote(item: RoomItem) -> SellerOffer | None:

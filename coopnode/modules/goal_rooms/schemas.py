@@ -219,6 +219,8 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     order_number: str
     order_status: Annotated[str, describe_field("Empty unless the offer has been accepted.")]
     order_path: Annotated[str, describe_field("For the buyer, the page of their order.")]
+    is_pickup: Annotated[bool, describe_field("Whether the buyer collects the goods.")]
+    is_awaiting_payment: Annotated[bool, describe_field("For the buyer, whether they have yet to pay in advance.")]
 
 
 class RoomFileSchema(RoomItemView, frozen=True, kw_only=True):

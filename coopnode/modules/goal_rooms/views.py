@@ -330,12 +330,14 @@ class _RoomSerializer:
             number = item.get("number", "")
             status = item.get("status") if steps.is_taken(item) else ""
             path = ""
+            is_awaiting_payment = False
             if self._viewer == self._room.buyer:
                 found = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
                 if (order := found.order) is not None:
                     token = found.access_token
                     number = order.number
                     status = order.status
+                    is_awaiting_payment = offers.needs_prepayment(offer, order)
                     path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
             total = offers.estimate_total(self._tx, self._context, self._room, item, offer)
             currency = offer.currency
@@ -365,6 +367,8 @@ class _RoomSerializer:
                 order_number=number,
                 order_status=status,
                 order_path=path,
+                is_pickup=offer.delivery is None and not offer.is_intangible,
+                is_awaiting_payment=is_awaiting_payment,
             )
 
     def serialize_metrics(self) -> Iterator[schemas.TrackedMetricSchema]:

@@ -16,7 +16,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.checkout_service import build_destination
-from coopnode.shop.cart.estimate import build_seller_cart, estimate_cart, sum_by_currency
+from coopnode.shop.cart.estimate import build_seller_cart, estimate_cart, find_campaign_keys, sum_by_currency
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.schemas import CartEstimateResponse, SellerCartSchema
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
@@ -47,10 +47,13 @@ class ListPricer:
     location: SearchLocation | None = None
     postcode: str = ""
 
-    def price_proposal(self, matches: Sequence[LineMatch]) -> CartEstimateResponse:
-        """Return the cost of the proposed products, with the shipping methods that a new cart selects."""
+    def price_proposal(self, matches: Sequence[LineMatch], campaign_id: str = "") -> CartEstimateResponse:
+        """Return the cost of the proposed products, with the shipping methods and the campaign of a new cart."""
         offers = (match.proposed_product.best_offer for match in matches if match.proposed_product)
-        return self._estimate(ShoppingCart(_merge_offers(offers)))
+        cart = ShoppingCart(_merge_offers(offers))
+        if campaign_id and (keys := find_campaign_keys.run_until_result(self.tx, self.context, campaign_id, cart)):
+            cart = replace(cart, discount_keys=keys)
+        return self._estimate(cart)
 
     def price_trip(self, trip: ShoppingTrip) -> ShoppingTrip:
         """Return a plan with what the planner leaves out: tax on net prices, deposits, and fees that go by weight."""

@@ -162,6 +162,11 @@ def _add_region(place: RecordBody) -> RequestBody:
 
 def _apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
     """Return an estimate with a code's discount, or with the reason why it does not apply."""
+    if (found := codes.find_terms(terms, key)) and found.skus:
+        covered = [line for line in estimate.lines if found.covers(line.item.sku)]
+        if covered and all(line.quoted is None for line in covered):
+            reason = Message("The code {name} is for products that are not available now.", name=found.code)
+            return replace(estimate, discount_error=reason)
     is_shipped = any(
         method["kind"] == ShippingKind.SHIP for method in estimate.shipping_methods[estimate.method_index :][:1]
     )

@@ -119,16 +119,18 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
     if event.side is not OrderSide.SELLER or order.is_expired:
         return ""
+    number = order.number
+    name = order.member_name
     if day := get_new_day(event):
         return _("Your order has been moved to {day}.", day=i18n.format_day(day))
     if event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:
-        return _("Your order {number} was canceled.", number=order.number)
+        return _("Your order {number} at {name} was canceled.", number=number, name=name)
     if event.kind is not OrderEventKind.SHIPMENT or len(order.shipments) > 1 or order.status == OrderStatus.ACCEPTED:
         return ""
     titles = {
-        ShipmentStatus.READY: _("Your order {number} is ready for pickup.", number=order.number),
-        ShipmentStatus.SHIPPED: _("Your order {number} is on its way.", number=order.number),
-        ShipmentStatus.DELIVERED: _("Your order {number} was delivered.", number=order.number),
+        ShipmentStatus.READY: _("Your order {number} at {name} is ready for pickup.", number=number, name=name),
+        ShipmentStatus.SHIPPED: _("Your order {number} at {name} is on its way.", number=number, name=name),
+        ShipmentStatus.DELIVERED: _("Your order {number} at {name} was delivered.", number=number, name=name),
     }
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
 

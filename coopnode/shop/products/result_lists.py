@@ -16,8 +16,10 @@ from coopnode.common import i18n
 from coopnode.common.i18n import _, format_integer, ngettext
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
+from coopnode.common.units import get_unit_symbol
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
+from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
 from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.products.placeholders import render_product_placeholder
 from coopnode.shop.site import filters
@@ -168,6 +170,8 @@ def _render_price(item: ProductCard) -> str:
         lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
         return f'<span class="price">{_escape(lowest)}</span>'
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
+    if (unit := get_measure_unit(item)) and get_quantity_step(item) % 1 and "base_quantity" not in price:
+        text += f" / {get_unit_symbol(unit)}"
     if item.get("tax_included") is False and "tax_category" not in item:
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'
     if deposit_minor := item.get("deposit_minor"):

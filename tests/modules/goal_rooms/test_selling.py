@@ -215,7 +215,9 @@ def test_order_has_the_payment_terms_of_the_offer(
         room_env.post.execute("solar", lambda tx, context: save_payment_methods(tx, context, [transfer]))
     room = open_for_prospect(room_env)
     form = make_offer(room_env, room, "Advice: 100 EUR", **fields) | {"name": "Gil", "email": "gil@example.org"}
-    assert room_env.perform("solar", room, "accept_offer", form, seat=PROSPECT)["offers"][0]["payment_terms"] == text
+    (offer,) = room_env.perform("solar", room, "accept_offer", form, seat=PROSPECT)["offers"]
+    assert offer["payment_terms"] == text
+    assert (offer["is_awaiting_payment"], offer["is_pickup"]) == (terms[0] == "transfer", terms[0] == "pickup")
     method = get_sale(room_env, room)["payment"]["method"]
     assert (method["kind"], method["due_days"]) == terms
 

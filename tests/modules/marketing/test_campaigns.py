@@ -246,3 +246,21 @@ async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(en
         page = parse_page(await node.get(f"{fake['path']}/offers"))
     assert "run by cara. Pay here" in page.text
     assert "evil" not in str(page.attribute_values("a", "href"))
+
+
+async def test_page_and_shopping_list_show_the_campaign_price(env: OrderEnvironment) -> None:
+    cheese = {"title": "Gouda", "price_minor": 2_000, "currency": "EUR", "unit": "KGM"}
+    env.net.run_operation("bert", rpc(AddListing), sku="gouda", listing=cheese, quantity_milli=5_000)
+    run(env, "bert", schemas.JoinCampaign, skus=["gouda"], percent="10")
+    campaign = get_campaign(env)
+    async with serve_member(env.net, "bert") as node:
+        guest = GuestBrowser(node)
+        link = await guest.get(campaign["path"])
+        assert "Path=/;" in link.headers["Set-Cookie"]
+        assert "€18.00 / kg Regular price €20.00" in (await guest.page(link.headers["Location"])).text
+        assert "Total €36.00" in parse_page(await guest.post("/list", {"text": "2 kg gouda"})).text
+
+        await guest.add_to_cart((env.net["bert"].member_id.hex(), "gouda", 1))
+        await node.perform(rpc(AddListing), sku="gouda", listing=cheese, quantity_milli=0)
+        reason = f"bert: The code {campaign['code']} is for products that are not available now."
+        assert (await guest.page("/cart")).text.count(reason) == 1

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from fractions import Fraction
 
 from aiohttp import web
 from markupsafe import Markup
 
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
-from coopnode.modules.marketing.campaigns.schemas import CampaignSchema
+from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
 from coopnode.modules.marketing.campaigns.service import CampaignReader
+from coopnode.node.catalog.listing_views import ProductCard
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import format_price
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import round_half_up
+from coopnode.protocol.orders.totals import BP_SCALE
 from coopnode.shop.cart.pages.cart import remember_campaign
 from coopnode.shop.products.home_sites import get_printable_url
 from coopnode.shop.products.pages.catalog import format_listing_card
@@ -60,6 +65,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             keys = [(bytes.fromhex(member), sku) for member, skus in shown_skus.items() for sku in skus]
             catalog.prefetch_listings(keys)
             products = [format_listing_card(catalog, listing) for key in keys if (listing := catalog.get_listing(*key))]
+            if campaign.phase == "running":
+                offers = {offer.member: offer for offer in campaign.offers}
+                products = [_mark_down(card, offers[card["member"]]) for card in products]
             return {"campaign": campaign, "products": products, "shown_skus": shown_skus}
 
         return await render_page(node, request, "shop/campaign.html", build, cacheable=True)
@@ -79,3 +87,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.get("/campaigns/{campaign}", follow_link)
     yield web.get("/campaigns/{campaign}/offers", show_campaign)
     yield web.get("/campaigns/{campaign}/poster", show_poster)
+
+
+def _mark_down(card: ProductCard, offer: CampaignOfferSchema) -> ProductCard:
+    """Return a card with the campaign's price, unless that depends on the cart or the customer has their own."""
+    price = card["price"]
+    if not price or not offer.discount_bp or offer.minimum or "list_price" in card:
+        return card
+    minor = price["minor"] - round_half_up(Fraction(price["minor"] * offer.discount_bp, BP_SCALE))
+    return {**card, "price": format_price(minor, price["currency"], price.get("base_quantity", 1)), "list_price": price}

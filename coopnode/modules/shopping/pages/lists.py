@@ -30,7 +30,7 @@ from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.pages.session import BuyerAuth
-from coopnode.shop.cart.pages.cart import load_cart, parse_cart_item, save_cart
+from coopnode.shop.cart.pages.cart import get_campaign_id, load_cart, parse_cart_item, save_cart
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth
 from coopnode.shop.site.admin.forms import FormErrors
@@ -80,7 +80,9 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "encoded_list": models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
-                "estimate": ListPricer(tx, node.context, catalog).price_proposal(matches),
+                "estimate": ListPricer(tx, node.context, catalog).price_proposal(
+                    matches, get_campaign_id(node, request)
+                ),
                 "is_repriced": is_repriced,
                 "asks_partners": asks_partners,
                 "coverage": catalog.get_coverage(),

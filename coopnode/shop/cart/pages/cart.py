@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import unquote
 
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.regions import list_countries, parse_country
 from coopnode.common.schemas import Json
@@ -78,7 +78,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 if line.quantity < line.requested_quantity
             ]
             errors = FormErrors.of(error)
-            if problem := " ".join(filter(None, (part.discount_error for part in estimate.seller_carts))):
+            if problem := _describe_discount_errors(estimate.seller_carts):
                 errors.setdefault("discount_code", Message("{reason}", reason=problem))
             sellers = (SellerTerms(tx, node.context, seller) for seller in {item.seller for item in cart.items})
             return {
@@ -174,6 +174,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.post(f"{rendering.CART_PATH}/update", update_cart)
 
 
+def _describe_discount_errors(parts: Iterable[SellerCartSchema]) -> str:
+    texts = (
+        _("{label}: {value}", label=part.member_name, value=part.discount_error)
+        for part in parts
+        if part.discount_error
+    )
+    return " ".join(dict.fromkeys(texts))
+
+
 async def load_cart(node: NodeRuntime, request: web.Request) -> ShoppingCart:
     """Return the cart that the request's cookie holds or refers to, with the codes of the buyer's campaign."""
     cookie = _get_cookie(node, request)
@@ -181,11 +190,16 @@ async def load_cart(node: NodeRuntime, request: web.Request) -> ShoppingCart:
         cart = await node.read(large_carts.load_large_cart, cookie)
     else:
         cart = cart_models.decode_cart(cookie)
-    if campaign_id := request.cookies.get(_get_campaign_cookie_name(node)):
+    if campaign_id := get_campaign_id(node, request):
         keys = await node.read(find_campaign_keys.run_until_result, node.context, campaign_id, cart)
         # A link never displaces a code that the buyer has entered.
         cart = replace(cart, discount_keys={**(keys or {}), **cart.discount_keys})
     return cart
+
+
+def get_campaign_id(node: NodeRuntime, request: web.Request) -> str:
+    """Return the ID of the campaign that the buyer has followed, unchecked, or ""."""
+    return request.cookies.get(_get_campaign_cookie_name(node), "")
 
 
 def remember_campaign(node: NodeRuntime, request: web.Request, response: web.Response, campaign_id: str) -> None:
@@ -193,7 +207,9 @@ def remember_campaign(node: NodeRuntime, request: web.Request, response: web.Res
 
     It has a cookie of its own, because pages outside the cart's path cannot read the cart.
     """
-    _set_cookie(node, request, response, _get_campaign_cookie_name(node), campaign_id, is_kept=bool(campaign_id))
+    _set_cookie(
+        node, request, response, _get_campaign_cookie_name(node), campaign_id, path="/", is_kept=bool(campaign_id)
+    )
 
 
 def _get_campaign_cookie_name(node: NodeRuntime) -> str:
@@ -219,18 +235,18 @@ async def save_cart(
     elif token:
         await node.write(lambda tx: tx.table(LargeCartTable).delete(token))
     name = rendering.get_cart_cookie_name(node.context.member_id)
-    _set_cookie(node, request, response, name, cookie, is_kept=bool(cart.items) or keep_empty)
+    _set_cookie(node, request, response, name, cookie, path=rendering.CART_PATH, is_kept=bool(cart.items) or keep_empty)
     return response
 
 
 def _set_cookie(
-    node: NodeRuntime, request: web.Request, response: web.Response, name: str, value: str, *, is_kept: bool
+    node: NodeRuntime, request: web.Request, response: web.Response, name: str, value: str, *, path: str, is_kept: bool
 ) -> None:
     response.set_cookie(
         name,
         value,
         max_age=large_carts.CART_MAX_AGE_S if is_kept else 0,
-        path=rendering.CART_PATH,
+        path=path,
         httponly=True,
         samesite="Lax",
         secure=csrf.is_https(request, node.context.config.public_url),
