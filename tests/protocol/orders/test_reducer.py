@@ -388,8 +388,9 @@ def test_event_outside_transition_table_leaves_order_unchanged(before_it: OrderS
         transition = TRANSITIONS.get((side, event))
         entry = updated.history[-1]
         assert (entry.side, entry.kind) == (side, event)
+        lacks_collector = event is OrderEventKind.PAYMENT_RECEIPT  # collecting.md, section 2
         assert (entry.reason is RejectionReason.INVALID_TRANSITION) == (
-            transition is None or before_it not in transition.allowed
+            transition is None or before_it not in transition.allowed or lacks_collector
         ), (side, event)
         if entry.reason is not None:
             assert replace(updated, history=before.history) == before

@@ -197,7 +197,7 @@ async def test_discount_code_in_the_cart_and_after_it_is_used_up(shop: RunningNo
         forms.append(hidden_fields(await guest.page(PATH)) | CUSTOMER)
     assert (await guests[0].post(PATH, forms[0])).status == 303
     assert "SPRING has been used up" in parse_page(await guests[1].post(PATH, forms[1]), 409).text
-    assert 'id="discount_code-error">The code SPRING has been used up' in (await guests[1].get("/cart")).text
+    assert f'id="discount_code-error">{MILL}: The code SPRING has been used up' in (await guests[1].get("/cart")).text
     assert await list_totals(shop) == [220]
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections import defaultdict
 
 from msgspec.structs import asdict
@@ -11,6 +10,7 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price_input
+from coopnode.common.unicode import normalize_unicode
 from coopnode.modules.marketing import promotions, votes
 from coopnode.modules.marketing.campaigns import rpc_schemas as schemas
 from coopnode.modules.marketing.campaigns.schemas import CampaignSchema
@@ -140,7 +140,7 @@ def _require_open(tx: Transaction, context: NodeContext, text: str) -> JointCamp
 
 
 def _suggest_prefix(title: str) -> str:
-    unaccented = unicodedata.normalize("NFKD", title.upper()).encode("ascii", "ignore").decode()
+    unaccented = normalize_unicode("NFKD", title.upper()).encode("ascii", "ignore").decode()
     word = re.search("[A-Z0-9]{4,20}", unaccented)
     return word[0] if word else "COOP"
 
