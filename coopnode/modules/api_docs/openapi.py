@@ -30,6 +30,7 @@ from coopnode.node.server.api.endpoints import (
 from coopnode.node.server.api.routing import bind_operation
 from coopnode.node.server.services.container import WebServices
 from coopnode.shop.cart.endpoints import CHECKOUT, RANDOM_UUID_PATTERN
+from coopnode.shop.site.redirects import see_other
 from coopnode.shop.webhooks.idempotency import IDEMPOTENCY_KEY_PATTERN
 from coopnode.shop.webhooks.schemas import OrderWebhookPayload
 
@@ -95,7 +96,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def redirect_to_index(_: web.Request) -> web.Response:
         """Lead from a guessed address to the index."""
-        return web.Response(status=302, headers={"Location": INDEX.path})
+        return see_other(INDEX.path)
 
     yield from (web.get(path, redirect_to_index) for path in INDEX_ALIASES)
     yield from bind_operation(OPENAPI_DOCUMENT, get_openapi_document)

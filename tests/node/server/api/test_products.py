@@ -186,6 +186,7 @@ async def test_filtered_listings_are_paged_by_offset(node: RunningNode) -> None:
     assert ([listing["sku"] for listing in page["listings"]], page["total"]) == (["n7", "n9"], 16)
 
 
+@pytest.mark.all_parts
 async def test_links_of_results_lead_to_page_images_seller_and_proof(node: RunningNode) -> None:
     photo = BytesIO()
     Image.new("RGB", (8, 8)).save(photo, "WEBP")
