@@ -69,7 +69,7 @@ def _measure(count: int) -> tuple[float, ...]:
     reconciliation = reconcile_accounts(reports)
     timestamps.append(time.process_time())
     assert not reconciliation.discrepancies
-    patronage = refunds.compute_patronage(reports, 2026, "EUR", {})
+    patronage = refunds.compute_patronage(reports, 2026, "EUR", {}, uncovered={})
     shares = refunds.allocate_surplus(patronage, 0, members, "trade", 2_000)
     timestamps.append(time.process_time())
     assert 0 < sum(shares.values()) < sum(reconciliation.fees.values())

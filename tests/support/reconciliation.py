@@ -9,6 +9,7 @@ from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
     AccountKey,
     AccountReconciliation,
+    MonthlyTotalsRow,
     add_carried_fees,
     compare_accounts,
 )
@@ -17,6 +18,10 @@ from coopnode.protocol.treasury.statements import MemberStatement
 
 def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
     """Cross-check all members' sales reports and compute the fees due. Pass every month since trading began."""
+    return add_carried_fees(compare_accounts(accounts), list_monthly_totals(accounts))
+
+
+def list_monthly_totals(accounts: MemberAccounts) -> list[MonthlyTotalsRow]:
     months = {account_key.month for entries in accounts.values() for account_key in entries}
     monthly_rows = []
     for month in months:
@@ -27,7 +32,7 @@ def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry
         monthly_rows += [
             (month, *key, member_totals) for key, member_totals in compare_accounts(monthly_accounts).totals.items()
         ]
-    return add_carried_fees(compare_accounts(accounts), monthly_rows)
+    return monthly_rows
 
 
 def book_fees(accounts: MemberAccounts) -> dict[tuple[bytes, str], MemberStatement]:

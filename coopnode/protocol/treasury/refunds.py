@@ -7,13 +7,21 @@ See protocol/spec/treasury.md, section 4.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from fractions import Fraction
 
 from msgspec import Struct
 
 from coopnode.protocol.treasury.sales import BP_SCALE
-from coopnode.protocol.treasury.sales_reports import NO_ENTRY, NO_SALES, AccountEntry, AccountKey
+from coopnode.protocol.treasury.sales_reports import (
+    NO_ENTRY,
+    NO_SALES,
+    AccountEntry,
+    AccountKey,
+    MemberTotals,
+    MonthlyTotalsRow,
+    compute_uncovered_fee,
+)
 
 MemberAccounts = Mapping[bytes, Mapping[AccountKey, AccountEntry]]
 _SELLER_HALVES = {"sales": 2, "trade": 1, "purchases": 0}
@@ -33,22 +41,62 @@ def compute_patronage(
     currency: str,
     unpaid: Mapping[bytes, int],
     net_shares: Mapping[bytes, Fraction] | None = None,
+    *,
+    uncovered: Mapping[bytes, int],
 ) -> Patronage:
     """Total a year's fees without their tax.
 
     *accounts* also covers the previous year and all later months. *unpaid* is what each member owes for the
-    year, and *net_shares* the part of their fees that is not tax, by default 1.
+    year, and *net_shares* the part of their fees that is not tax, by default 1. *uncovered* is the result of
+    `sum_uncovered_fees`.
     """
     on_sales = Counter[bytes]()
     on_purchases = Counter[bytes]()
     for seller in accounts:
         unpaid_minor = max(0, unpaid.get(seller, 0))
         net_share = (net_shares or {}).get(seller, 1)
+        on_sales[seller] = uncovered.get(seller, 0)
+        on_shares = _divide_uncovered_fee(accounts, seller, year, currency, on_sales[seller])
         for buyer, fee_minor, own_fee_minor in _iter_fees_by_buyer(accounts, seller, year, currency):
             on_sales[seller] += max(0, fee_minor)
-            on_purchases[buyer] += int(net_share * max(0, min(fee_minor, own_fee_minor) - unpaid_minor))
+            bought_minor = max(0, min(fee_minor, own_fee_minor)) + on_shares.get(buyer, 0)
+            on_purchases[buyer] += int(net_share * max(0, bought_minor - unpaid_minor))
         on_sales[seller] = int(net_share * (on_sales[seller] - unpaid_minor))
     return Patronage(+on_sales, +on_purchases)
+
+
+def sum_uncovered_fees(monthly_rows: Iterable[MonthlyTotalsRow], year: int, currency: str) -> Counter[bytes]:
+    """Return what each organizer was charged for a year's group buy shares and has not been credited since.
+
+    *monthly_rows* are as for `add_carried_fees`, including later months.
+    """
+    cumulative = defaultdict[bytes, MemberTotals](MemberTotals)
+    earlier = Counter[bytes]()
+    lasting = Counter[bytes]()
+    for month, member_id, code, totals in sorted(monthly_rows, key=lambda row: row[:3]):
+        if code != currency:
+            continue
+        cumulative[member_id].add(totals)
+        fee_minor = compute_uncovered_fee(cumulative[member_id])
+        if month // 100 < year:
+            earlier[member_id] = fee_minor
+        lasting[member_id] = fee_minor if month // 100 <= year else min(fee_minor, lasting[member_id])
+    return lasting - earlier
+
+
+def _divide_uncovered_fee(
+    accounts: MemberAccounts, seller: bytes, year: int, currency: str, fee_minor: int
+) -> dict[bytes, int]:
+    """Return each participant's part of an organizer's fee, as far as they confirm their shares."""
+    sold = Counter[bytes]()
+    bought = Counter[bytes]()
+    for key, entry in accounts[seller].items() if fee_minor else ():
+        if (key.month // 100, key.currency) == (year, currency) and key.counterparty != seller and entry.sold.count:
+            other = accounts.get(key.counterparty, {}).get(AccountKey(key.month, currency, seller), NO_ENTRY)
+            sold[key.counterparty] += entry.group_buy_fees.sold_minor
+            bought[key.counterparty] += other.group_buy_fees.bought_minor if other.bought.count else 0
+    total_minor = max(fee_minor, (+sold).total())
+    return {buyer: fee_minor * minor // total_minor for buyer, minor in (sold & bought).items()}
 
 
 def _iter_fees_by_buyer(

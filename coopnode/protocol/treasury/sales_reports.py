@@ -312,11 +312,13 @@ def _compute_carried_fee(totals: MemberTotals) -> int:
     be disguised as group buys. Returns reverse only fees that were charged before, so invented ones earn nothing.
     Self-reported guest sales are kept apart, so that their returns cannot cancel fees that others can prove.
     """
-    uncovered_minor = max(
-        0, totals.shares_fee_minor - max(0, min(totals.group_buy_fee_minor, totals.supplier_fee_minor))
-    )
     excess_minor = max(0, -totals.guest_fee_minor) + max(0, totals.guest_fee_minor - totals.fee_minor)
-    return uncovered_minor + excess_minor
+    return compute_uncovered_fee(totals) + excess_minor
+
+
+def compute_uncovered_fee(totals: MemberTotals) -> int:
+    """Return the fee on a member's group buy shares that no supplier owes, given its totals since trading began."""
+    return max(0, totals.shares_fee_minor - max(0, min(totals.group_buy_fee_minor, totals.supplier_fee_minor)))
 
 
 def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:

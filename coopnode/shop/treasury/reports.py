@@ -109,7 +109,12 @@ def compute_refunds(
     )
     return refunds.allocate_surplus(
         refunds.compute_patronage(
-            trades.get_accounts(AccountingPeriod(period.first - 100, last_month)), year, currency, unpaid, net_shares
+            trades.get_accounts(AccountingPeriod(period.first - 100, last_month)),
+            year,
+            currency,
+            unpaid,
+            net_shares,
+            uncovered=refunds.sum_uncovered_fees(trades.iter_carried_totals(last_month), year, currency),
         ),
         other_minor,
         members,
@@ -154,8 +159,11 @@ def compute_clawback_fees(
     sold = (
         (entry.sold for account in trades.get_accounts(period).values() for entry in account.values()) if years else ()
     )
-    if any(total.late_credit_minor or total.fee_minor < 0 for total in sold):
-        for year, currency in years:
+    has_credits = any(total.late_credit_minor or total.fee_minor < 0 for total in sold)
+    carried = list(trades.iter_carried_totals(period.last)) if years else []
+    for year, currency in years:
+        uncovered_before = refunds.sum_uncovered_fees((row for row in carried if row[0] < period.first), year, currency)
+        if has_credits or uncovered_before != refunds.sum_uncovered_fees(carried, year, currency):
             added = compute_clawbacks(tx, context, year, currency, period.last)
             added -= compute_clawbacks(tx, context, year, currency, period.first - 1)
             fees.update({(member_id, currency): minor for member_id, minor in added.items()})

@@ -104,7 +104,7 @@ class TradeSnapshot:
             dict(fees),
         )
         return sales_reports.add_carried_fees(
-            reconciliation, self._iter_carried_totals(period.last), period.first, period.last
+            reconciliation, self.iter_carried_totals(period.last), period.first, period.last
         )
 
     def list_months(self, period: AccountingPeriod) -> list[int]:
@@ -231,7 +231,7 @@ class TradeSnapshot:
                 for (member_id, currency), totals in deltas.items():
                     yield month, member_id, currency, totals
 
-    def _iter_carried_totals(self, last: int) -> Iterator[MonthlyTotalsRow]:
+    def iter_carried_totals(self, last: int) -> Iterator[MonthlyTotalsRow]:
         """Yield the monthly totals that `add_carried_fees` needs, for all months up to and including *last*."""
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]

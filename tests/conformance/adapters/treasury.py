@@ -45,7 +45,8 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
     accounts = _parse_accounts(inputs)
     unpaid = {unhex(member): minor for member, minor in inputs["unpaid"].items()}
     net_shares = {unhex(member): Fraction(*ratio) for member, ratio in inputs.get("net_shares", {}).items()}
-    patronage = refunds.compute_patronage(accounts, inputs["year"], "EUR", unpaid, net_shares)
+    uncovered = {unhex(member): minor for member, minor in inputs.get("uncovered", {}).items()}
+    patronage = refunds.compute_patronage(accounts, inputs["year"], "EUR", unpaid, net_shares, uncovered=uncovered)
     shares = refunds.allocate_surplus(patronage, inputs["other_minor"], accounts, inputs["basis"], inputs["reserve_bp"])
     return {"refunds": [[member_id.hex(), minor] for member_id, minor in sorted(shares.items())]}
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from fractions import Fraction
 from typing import Any
 
@@ -109,10 +110,17 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
         }
         return {month: row for month, row in sorted(rows.items()) if row[2]}
 
+    def sum_shares(member: str, other: str, field: str, months: Iterable[int]) -> int:
+        keys = (f"{month}/EUR/{other}" for month in months if month // 100 == year and member != other)
+        rows = (decode_canonical(unhex(inputs["accounts"][member][key]), MAX_RECORD_BYTES) for key in keys)
+        return max(0, sum(int(row.get("group_buy_fees", (0, 0))[field == "bought"]) for row in rows))
+
     for seller in members:
+        uncovered = inputs.get("uncovered", {}).get(seller, 0)
+        shares_sold = {buyer: sum_shares(seller, buyer, "sold", read(seller, buyer, "sold")) for buyer in members}
         unpaid = inputs["unpaid"].get(seller, 0)
         net, gross = inputs.get("net_shares", {}).get(seller, (1, 1))
-        total = 0
+        total = uncovered
         for buyer in members:
             sold = read(seller, buyer, "sold")
             bought = {} if buyer == seller else read(buyer, seller, "bought")
@@ -129,7 +137,9 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
             fee += moved
             own += max(0, moved - max(0, old_fee - old_own))
             total += max(0, fee - credit)
-            on_purchases[buyer] += max(0, min(fee, own) - credit - unpaid) * net // gross
+            agreed = min(shares_sold[buyer], sum_shares(buyer, seller, "bought", sold.keys() & bought.keys()))
+            part = uncovered * agreed // max(1, uncovered, sum(shares_sold.values()))
+            on_purchases[buyer] += max(0, max(0, min(fee, own) - credit) + part - unpaid) * net // gross
         on_sales[seller] = max(0, total - unpaid) * net // gross
     fees = sum(on_sales.values())
     other = inputs["other_minor"]

@@ -177,6 +177,23 @@ def build_treasury_vectors() -> list[Vector]:
         later = replace(sale, late_credit_minor=minor, late_since_year=2026)
         add_patronage(name, "2027 gets back what 2026 has lost", "trade", later, year=2027, other_minor=0)
     add_patronage("undeclared late credit", "a net credit counts all the same", "trade", refund)
+    share = make_total(9_000, 0)
+    add_accounts(
+        "refund of an uncovered fee",
+        "it counts for the organizer, and for participants who confirm their shares",
+        {
+            A: {make_key(buyer): AccountEntry(share, group_buy_fees=GroupBuyFees(179)) for buyer in (B, C)},
+            B: {make_key(A): AccountEntry(bought=share, group_buy_fees=GroupBuyFees(bought_minor=179))},
+            C: {},
+        },
+        "patronage",
+        basis="trade",
+        year=2026,
+        unpaid={},
+        other_minor=0,
+        reserve_bp=0,
+        uncovered={A.hex(): 358},
+    )
 
     def add_journal(name: str, description: str, *reversals: tuple[str, int]) -> None:
         values = dict.fromkeys("ab", {"kind": "contribution", "at_ms": 1, "amount_minor": 100, "currency": "EUR"})  # noqa: RUF024

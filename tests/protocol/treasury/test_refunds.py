@@ -24,7 +24,7 @@ from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
 from coopnode.protocol.treasury.statements import MemberStatement, build_statements
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.order_harness import BUYER, START_MS, OrderHarness, place_collected_order
-from tests.support.reconciliation import book_fees
+from tests.support.reconciliation import book_fees, list_monthly_totals
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
 YEAR = to_month(START_MS) // 100
@@ -118,11 +118,25 @@ def allocate(
     year: int = YEAR,
     unpaid: dict[bytes, int] | None = None,
 ) -> dict[bytes, int]:
-    patronage = refunds.compute_patronage(accounts, year, "EUR", unpaid or {})
+    uncovered = refunds.sum_uncovered_fees(list_monthly_totals(accounts), year, "EUR")
+    patronage = refunds.compute_patronage(accounts, year, "EUR", unpaid or {}, uncovered=uncovered)
     return refunds.allocate_surplus(patronage, other_minor, MEMBERS, basis, reserve_bp)
 
 
 REAL = (Order(ANNA, BERT, 150_000), Order(BERT, ANNA, 50_000))  # fees of 30.00 and 10.00
+
+
+def test_fee_on_an_outside_suppliers_goods_is_refunded_until_it_is_credited() -> None:
+    share = Order(ANNA, BERT, 150_001, mark="group_buy")
+    others = [replace(share, buyer=CARA, price_minor=50_001), replace(share, year=1)]
+    accounts = build_accounts([share, *others])
+    assert allocate(accounts, "sales") == {ANNA: 4_000}
+    assert allocate(accounts, "sales", unpaid={ANNA: 500}) == {ANNA: 3_500}
+    assert allocate(accounts, "sales", year=YEAR + 1) == {ANNA: 3_000}
+    assert allocate(accounts, "purchases") == {BERT: 3_000, CARA: 1_000}
+    assert allocate(accounts | {CARA: {}}, "purchases") == {BERT: 3_000}
+    assert refunds.sum_uncovered_fees(list_monthly_totals(accounts), YEAR, "USD") == {}
+    assert allocate(build_accounts([replace(share, return_years=(1, 0))]), "sales") == {}
 
 
 @pytest.mark.parametrize(
