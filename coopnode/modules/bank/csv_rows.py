@@ -89,12 +89,13 @@ class StatementRows:
         if "amount" in self._indexes and not self._indexes.keys().isdisjoint({"credit", "debit"}):
             raise ParseError("choose either one column for the amount, or two for money in and money out")
         outcomes = {row.number: self._read_row(row) for row in self._rows}
-        balance = _follow_balance(self._bookings)
-        adds_up = balance.opening_minor is not None and not balance.difference_minor
-        self._choose_signs(is_proven=adds_up and len(self._bookings) > 1)
+        balances = _follow_balances(self._bookings)
+        main = balances[0]
+        adds_up = main.opening_minor is not None and not main.difference_minor
+        self._choose_signs(is_proven=adds_up and main.row_count > 1)
         if self._open_choices:
             raise ParseError(self._open_choices[0])
-        for number in () if adds_up else balance.breaks:
+        for number in (number for balance in balances if balance.difference_minor for number in balance.breaks):
             cause = Message("the balance does not follow from the one before")
             outcomes[number] = replace(outcomes[number], status="doubtful", cause=cause, column=self._name("balance"))
         return list(outcomes.values())
@@ -107,10 +108,15 @@ class StatementRows:
             for booking in self._bookings
             if booking.fee_minor
         ]
-        balance = _follow_balance(self._bookings)
-        currency = entries[0].currency if entries else "XXX"
+        balance = _follow_balances(self._bookings)[0]
         return BankStatement(
-            "CSV", "", currency, tuple(entries), balance.opening_minor, balance.closing_minor, self._pending_count
+            "CSV",
+            "",
+            balance.currency,
+            tuple(entries),
+            balance.opening_minor,
+            balance.closing_minor,
+            self._pending_count,
         )
 
     # Settings
@@ -319,6 +325,8 @@ def _describe(booking: _Booking) -> Iterator[str]:
 
 
 class _RunningBalance(Struct):
+    currency: str
+    row_count: int
     opening_minor: int | None = None
     closing_minor: int | None = None
     breaks: list[int] = []
@@ -326,11 +334,20 @@ class _RunningBalance(Struct):
     difference_minor: int = 0
 
 
+def _follow_balances(bookings: list[_Booking]) -> list[_RunningBalance]:
+    """Follow each currency's balance. The first speaks for the file: one that is off, or else the longest."""
+    by_currency: dict[str, list[_Booking]] = {}
+    for booking in bookings:
+        by_currency.setdefault(booking.entry.currency, []).append(booking)
+    balances = list(map(_follow_balance, by_currency.values())) or [_RunningBalance("XXX", 0)]
+    return sorted(balances, key=lambda balance: (not balance.difference_minor, -balance.row_count))
+
+
 def _follow_balance(bookings: list[_Booking]) -> _RunningBalance:
     """Follow the balance in the direction that fits best. The newest row may be first or last."""
     stated_count = sum(booking.balance_minor is not None for booking in bookings)
-    if stated_count < min(2, len(bookings)) or len({booking.entry.currency for booking in bookings}) != 1:
-        return _RunningBalance()
+    if stated_count < min(2, len(bookings)):
+        return _RunningBalance(bookings[0].entry.currency, len(bookings))
     first_day = bookings[0].entry.booked_on
     last_day = bookings[-1].entry.booked_on
     # Read against the dates, amounts with the wrong sign could add up.
@@ -339,7 +356,7 @@ def _follow_balance(bookings: list[_Booking]) -> _RunningBalance:
 
 
 def _add_up(bookings: list[_Booking]) -> _RunningBalance:
-    result = _RunningBalance()
+    result = _RunningBalance(bookings[0].entry.currency, len(bookings))
     expected = 0
     for booking in bookings:
         expected += booking.entry.amount_minor - booking.fee_minor

@@ -55,7 +55,8 @@ class BankStatement(Struct, frozen=True):
         """What the entries leave unexplained between the opening and the closing balance; None without balances."""
         if self.opening_minor is None or self.closing_minor is None:
             return None
-        return self.closing_minor - self.opening_minor - sum(entry.amount_minor for entry in self.entries)
+        amounts = (entry.amount_minor for entry in self.entries if entry.currency == self.currency)
+        return self.closing_minor - self.opening_minor - sum(amounts)
 
 
 def describe_balances(statement: BankStatement) -> Message:

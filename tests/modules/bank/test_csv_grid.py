@@ -42,3 +42,15 @@ def test_code_page_is_chosen_once(tmp_path: Path) -> None:
     target.remember(view.table.recipe)
     layout = CsvLayout(currency="EUR", recipes=RecipeBook.load(data_dir.columns, target.name))
     assert read_statements(data, layout)[0].entries[0].name == "Michał"
+
+
+def test_each_currency_has_its_own_balance(tmp_path: Path) -> None:
+    rows = b"2027-01-13,9.00,CNY,9.00\n2027-01-14,-1.00,HKD,7.00\n2027-01-15,-2.00,HKD,4.00\n"
+    data_dir = DataDirectory(tmp_path)
+    target = StatementTarget(data_dir.columns, "HKD", "Asia/Hong_Kong")
+    grid = GridSession(data_dir, target, b"Date,Amount,Currency,Balance\n" + rows)
+    view = grid.correct({})
+    assert [group.numbers for group in view.groups] == [[4]]
+    assert "off by 1.00 HKD" in str(view.findings.questions[0])
+    view = grid.correct({"step": "edit", "rows": "4", "column": "1", "text": "-3.00"})
+    assert "add up from 8.00 HKD to 4.00 HKD" in str(view.findings.notes[0])
