@@ -28,7 +28,10 @@ async def test_corrections_are_kept_and_reused(page: Page, shop: RunningNode, tm
     await page.get_by_label("Currency", exact=True).select_option("CHF")
     await expect(page.get_by_text("Refused: 2")).to_be_visible()
     await check_page(page, "import-review")
-    await page.get_by_role("button", name="Replace in column").first.click()
+    old_text = page.get_by_role("textbox", name="Replace", exact=True).first
+    await expect(old_text).to_be_empty()
+    await old_text.fill("ab hof")
+    await old_text.press("Enter")
     await expect(page.get_by_text("0.45 CHF for 500 g")).to_be_visible()
     await page.reload()
     await page.get_by_role("textbox", name="VK 1 4").fill("9,50")
@@ -37,3 +40,18 @@ async def test_corrections_are_kept_and_reused(page: Page, shop: RunningNode, tm
     await upload("0,49")
     await expect(page.get_by_text("0.49 CHF for 500 g")).to_be_visible()
     await expect(page.get_by_text("9.50 CHF for 5 l")).to_be_visible()
+
+
+async def test_groups_are_corrected_whole(page: Page, shop: RunningNode, tmp_path: Path) -> None:
+    file = tmp_path / "list.csv"
+    file.write_text("Item code,Name,Price\nH,Tools,\nA,Saw,5K\nB,Axe,2 mil\n")
+    await log_in(page, shop)
+    await page.goto(f"{shop.url}/admin/stock/import")
+    await page.get_by_label("Product file").set_input_files(file)
+    await page.get_by_role("button", name="Import", exact=True).click()
+    await page.get_by_label("5K →").fill("5000")
+    await page.get_by_label("2 mil →").fill("2000")
+    await page.get_by_role("button", name="Replace these values").click()
+    await expect(page.get_by_text("Ready: 3")).to_be_visible()
+    await page.get_by_role("button", name="Skip these rows").click()
+    await expect(page.get_by_text("Ready: 2")).to_be_visible()

@@ -18,7 +18,7 @@ from coopnode.node.inventory.fields import normalize_barcode, parse_bool, parse_
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.shop.imports import column_mapping, column_names
 from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.grid.recipes import FillDown, JoinColumns, Recipe, Step, has_heading
+from coopnode.shop.imports.grid.recipes import Recipe, has_heading
 from coopnode.shop.imports.grid.targets import Proposal
 from coopnode.shop.imports.table_sources import TableSource
 
@@ -139,7 +139,7 @@ class _Column:
 
 
 def propose_recipe(table: TableSource) -> Proposal:
-    """Return the fields and steps to start with, and the columns that the seller should look at."""
+    """Return the fields to start with, and the columns that the seller should look at."""
     own = column_mapping.get_native_mapping(table)
     is_native = native_csv.matches_format(table.names)
     columns = _sample_columns(table)
@@ -150,7 +150,7 @@ def propose_recipe(table: TableSource) -> Proposal:
     _assign_price_sets(columns)
     for field in _VALUE_TESTS:
         _assign(columns, field, [column for column in columns if column.likely_field == field])
-    doubts = {} if is_native else _assign_by_values(columns)
+    doubts = {} if is_native else _assign_by_values(columns) | _check_title(columns)
     doubts |= _check_quantity(columns, is_native=is_native)
     for column in columns:
         if not column.field and (field := _find_term_of_sale(column, columns)):
@@ -160,8 +160,7 @@ def propose_recipe(table: TableSource) -> Proposal:
         elif not is_native and (field := _find_rival_field(column)):
             doubts[column.heading.casefold()] = field
     fields = {name: column.field for name, column in zip(table.columns, columns, strict=True)}
-    steps = () if is_native else _continue_names(columns)
-    return Proposal(Recipe(fields, steps=steps, uses_format=is_native and fields == own), doubts)
+    return Proposal(Recipe(fields, uses_format=is_native and fields == own), doubts)
 
 
 def propose_unattended(table: TableSource, ignored: Collection[str] = ()) -> Recipe | None:
@@ -181,7 +180,7 @@ def propose_unattended(table: TableSource, ignored: Collection[str] = ()) -> Rec
         return None if has_rivals or (is_clear and fields == own) else Recipe(fields)
     is_stock_list = "quantity" in chosen and "price" not in proposal.doubts.values()
     if chosen & {"title", "sku"} and (chosen.intersection(column_mapping.PRICE_FIELDS) or is_stock_list):
-        return Recipe(fields, steps=proposal.recipe.steps)
+        return Recipe(fields)
     return None
 
 
@@ -304,19 +303,11 @@ def _find_term_of_sale(column: _Column, columns: list[_Column]) -> str:
     return "price" if not price and not column.is_internal and column.is_mostly(_is_money) else ""
 
 
-def _continue_names(columns: list[_Column]) -> tuple[Step, ...]:
-    """Propose that a priced row without a name continues the one above, if a column tells the two apart."""
+def _check_title(columns: list[_Column]) -> dict[str, str]:
+    """Doubt a name that many rows share or lack, as a group's does, and point to the text that varies most."""
     title = _find(columns, "title")
-    price = _find(columns, "price")
-    if not title or not price or not title.cells[0]:
-        return ()
-    gaps = [index for index, name in enumerate(title.cells) if not name and price.cells[index]]
-    for column in columns if gaps else ():
-        if (
-            column.field in ("", "unit", "pack", "variant_name")
-            and all(_is_text(column.cells[index]) or _is_size(column.cells[index]) for index in gaps)
-            and all(column.cells[index - 1] not in ("", column.cells[index]) for index in gaps)
-        ):
-            fill = FillDown(title.heading.casefold())
-            return (fill,) if column.field else (fill, JoinColumns(fill.column, column.heading.casefold()))
-    return ()
+    if not title or _find(columns, "variant_name") or 2 * len(set(title.values)) > len(title.cells):
+        return {}
+    texts = [column for column in columns if column.field in ("", "text") and column.is_mostly(_is_text)]
+    rival = max([title, *texts], key=lambda column: len(set(column.values)))
+    return {column.heading.casefold(): "title" for column in (title, rival)}

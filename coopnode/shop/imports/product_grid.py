@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import islice
 from pathlib import Path
 
@@ -35,6 +36,7 @@ _COMMON_FIELDS = (
 )  # fmt: skip
 _FIELDS_BY_CAUSE = {"has no title": "title", "has no SKU": "sku"}
 _NO_PRICE = Message("no price in the file")
+_EMPTY_PRICE = Message("the price is empty; skip these rows if they are headings")
 _OWN_FIELDS = Message(
     "With your own fields, each row of this export becomes a product. Skip rows that only group variants."
 )
@@ -90,12 +92,14 @@ class ProductTarget:
             findings.settings.append(_FRACTIONS)
         price_column = "".join(table.recipe.find_columns("price"))
         has_prices = bool(table.recipe.find_columns(*column_mapping.PRICE_FIELDS))
+        find_empty_prices = cache(partial(_find_empty_prices, table))  # Most files never need this pass.
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
                 title = row.listing.get("title", row.sku)
                 details = describe_offer(row, self._country, is_brief=True)
                 if has_prices and "price_minor" not in row.listing and not row.dated_prices:
-                    yield RowOutcome(row.row, "doubtful", _NO_PRICE, price_column, title, details)
+                    cause = _EMPTY_PRICE if reading.is_plain and row.row in find_empty_prices() else _NO_PRICE
+                    yield RowOutcome(row.row, "doubtful", cause, price_column, title, details)
                 else:
                     yield RowOutcome(row.row, "ready", title=title, details=details)
             elif isinstance(row, models.BadRow):
@@ -139,6 +143,16 @@ class ProductTarget:
             replace(UNIT, default=heading.measure),
             DECIMAL,
         ]
+
+
+def _find_empty_prices(table: CorrectedTable) -> set[int]:
+    """Return the rows that say nothing about their price, not even "on request"."""
+    indexes = set(map(table.columns.index, table.recipe.find_columns(*column_mapping.PRICE_FIELDS)))
+    return {
+        row.number
+        for row in table.iter_body()
+        if not any(row.cells[index].strip() for index in indexes if index < len(row.cells))
+    }
 
 
 def _find_fractional_price(row: models.BadRow) -> str:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import UTC, date, datetime
-from functools import partial
+from functools import cached_property, partial
 from hashlib import sha256
 from itertools import islice
 from pathlib import Path
@@ -40,6 +40,7 @@ from coopnode.shop.imports.unread_columns import ask_about_columns
 MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_ANSWERS = 10_000
 _MAX_DISCOUNT_FACTOR = 10
+_MAX_UNKNOWN_UNITS = 30
 _LABEL_ROWS = 200
 _EDGE_NOTES = 4
 _SAMPLE_POSITIONS = frozenset({1, 2, 3, 20, 100})
@@ -89,6 +90,7 @@ class FileReading:
         self._context = self._file.context
         self._table = self._file.source if isinstance(self._file.source, TableSource) else None
         self._samples: list[models.ImportedListing] = []
+        self._unknown_units: set[str] = set()
         self._answers: dict[str, bool] = {}
         """Digest of a part of a layout -> whether it was confirmed before."""
         with suppress(OSError, ValueError):  # missing or corrupt: the seller is asked again
@@ -106,9 +108,9 @@ class FileReading:
         self._rows = rows
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
 
-    @property
+    @cached_property
     def layout_id(self) -> str:
-        """Identifies the header and how it is read. Saved with the answers, but only the last one for each header."""
+        """Identifies the header and how it is read, after `ask`. Each header's last one is saved with the answers."""
         recipe = self._recipe
         mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
         # Without corrections, it is the same as in version 0.3, whose answers stay valid.
@@ -193,6 +195,8 @@ class FileReading:
                 sku=row.sku[:64],
             )
             self._context.report_doubt("unknown_unit", doubt)
+            if len(self._unknown_units) < _MAX_UNKNOWN_UNITS:
+                self._unknown_units.add(unit[:40])
 
     def ask(self) -> list[Message]:
         """Complete the report, and return what the seller must confirm about the file."""
@@ -217,6 +221,10 @@ class FileReading:
                 "{reason:sentence} Rows: {count:,}, starting at {first}.", reason=remark, count=count, first=first
             )
             report.remarks.append(counted if row else remark)
+        if len(self._unknown_units) > 1:
+            names = _join(sorted(self._unknown_units))
+            doubt = Message("These units are unknown, and would be invoiced as pieces: {units}.", units=names)
+            context.doubts["unknown_unit"] = models.with_key(doubt, _hash(names))
         return [*questions, *context.doubts.values()]
 
     def list_notes(self) -> list[Message]:

@@ -226,15 +226,26 @@ class TableSource(ABC):
         return self.replace_header(TableHeader(row, (), ())).widen(width)
 
     def widen(self, width: int | None = None) -> TableSource:
-        """Add columns without a heading, up to `width`, or else as far as the first rows have values."""
+        """Add columns without a heading, up to `width`, or else as far as the rows have values."""
         if width is None:
-            rows = [row.cells for row in islice(self.iter_sheet_rows(), _SAMPLE_ROWS) if row.number >= self.header_row]
-            # In a row that is longer than the header's, a delimiter was not quoted.
-            width = max((_measure_width(cells) for cells in rows if len(cells) <= len(rows[0])), default=0)
+            width = self._measure_used_width()
         if added := tuple(f"#{index + 1}" for index in range(len(self.columns), width)):
             header = structs.replace(self.parsed_header, names=self.header + added, columns=self.columns + added)
             return self.replace_header(header)
         return self
+
+    def _measure_used_width(self) -> int:
+        """Return how many cells of the header's row have a heading, or a value anywhere below."""
+        rows = (row.cells for row in self.iter_sheet_rows() if row.number >= self.header_row)
+        header = next(rows, [])
+        width = _measure_width(header)
+        for cells in rows:
+            if width == len(header):
+                break
+            # In a row that is longer than the header's, a delimiter was not quoted.
+            if len(cells) <= len(header) and any(cells[width:]):
+                width = max(width, _measure_width(cells))
+        return width
 
     def replace_header(self, header: TableHeader) -> TableSource:
         """Return the table with another header."""

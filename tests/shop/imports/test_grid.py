@@ -61,9 +61,9 @@ def list_offers(view: GridView) -> list[str]:
         (WINES, {"step": "skip", "rows": "2"}, ["Wine 19.00 EUR"]),
         (WINES, {"step": "join", "column": "0", "other": "2"}, ["Wine, glass 4.50 EUR", "Wine, bottle 19.00 EUR"]),
         (
-            "Produits;Lot;Prix\nVin;Bouteille;8\n;Carton de 6;45",
-            {},
-            ["Vin, Bouteille 8.00 EUR", "Vin, Carton de 6 45.00 EUR"],
+            "Name,Price\nTea,2TL\nJam,3 Tl",
+            {"step": "replace", "column": "1", "old": "tl"},
+            ["Tea 2.00 EUR", "Jam 3.00 EUR"],
         ),
     ],
 )
@@ -81,17 +81,14 @@ def test_code_page_can_be_chosen(tmp_path: Path) -> None:
     assert list_offers(grid.correct({"setting-code_page": "cp850"})) == ["Müsli 3.00 EUR"]
 
 
-def test_digits_are_not_offered_for_replacement(tmp_path: Path) -> None:
-    view = upload(tmp_path, b"Name,Price\nTea,0\nJam,10\nOil,-5\nSalt,2 only").correct({})
-    assert [group.surplus_text for group in view.groups] == ["", " only", ""]
-
-
 def test_invalid_forms_change_nothing(tmp_path: Path) -> None:
     grid = upload(tmp_path, WINES.encode())
     for form in (
         {"file": "older", "step": "keep"},
         {"step": "fill", "column": "3"},
         {"step": "skip", "rows": "9"},
+        {"step": "skip", "cause": "other"},
+        {"step": "cells", "column": "1", "old-0": "4.50"},
         {"remove": "0"},
         {"column-0": "color"},
         {"setting-currency": "<b>"},
@@ -235,12 +232,6 @@ def test_unclear_price_is_refused(tmp_path: Path, price: str, currency: str) -> 
     assert view.counts == {"refused": 1}
 
 
-@pytest.mark.parametrize("price", ["5 a kg", "5 for 6", "2 net", "5 coins/kg net"])
-def test_unit_is_not_offered_for_removal(tmp_path: Path, price: str) -> None:
-    view = upload(tmp_path, f"Name,Price\nTea,{price}\n".encode()).correct({})
-    assert [group.surplus_text for group in view.groups] == [""]
-
-
 def test_invalid_barcodes_and_backorders_are_reported(tmp_path: Path) -> None:
     header = b"Handle,Title,Variant Price,Variant Barcode,Variant Inventory Qty,Variant Inventory Policy\n"
     backorder, barcode = upload(tmp_path, header + b"tea,Tea,2,123,5,continue\n").correct({}).findings.notes
@@ -258,3 +249,35 @@ def test_woocommerce_variation_needs_no_id(tmp_path: Path) -> None:
     grid = upload(tmp_path, header + b"variable,C,Cap,1,5,,Size,S\nvariation,,Cap S,1,5,C,Size,S\n")
     assert list_offers(grid.correct({})) == ["Cap - S 5.00 EUR"]
     assert "only group variants" in str(grid.correct({"own_fields": "1"}).findings.questions[-1])
+
+
+def test_name_of_a_group_is_doubted_and_not_filled_down(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"SKU,NOM_GRU,DESCRIP,Precio\nA,Pipes,Long pipe,2\nB,Pipes,Bent pipe,3\nC,,Hook,4\n")
+    view = grid.correct({})
+    assert view.doubts == {"nom_gru": "title", "descrip": "title"}
+    assert [group.numbers for group in view.groups] == [[4]]
+    assert grid.correct({"step": "join", "column": "1", "other": "2"}).list_joined(1) == [1, 2]
+
+
+def test_refused_values_are_replaced_whole_and_at_once(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"Name,Price\nTea,5K\nJam,5k\nOil,2 mil\nSalt,1.5K\n")
+    assert [group.values for group in grid.correct({}).groups] == [["5K", "2 mil", "1.5K"]]
+    texts = {"old-0": "5K", "new-0": "5000", "old-1": "2 mil", "new-1": "2000", "old-2": "1.5K", "new-2": ""}
+    view = grid.correct({"step": "cells", "column": "1", **texts})
+    assert [row.cells[1] for row in view.rows] == ["5000", "5000", "2000"]
+    assert [group.values for group in view.groups] == [["1.5K"]]
+
+
+def test_all_headings_are_skipped_without_the_prices_on_request(tmp_path: Path) -> None:
+    headings = "".join(f"H{number},Group {number},\n" for number in range(1_200))
+    grid = upload(tmp_path, f"Item code,Name,Price\nA,Tea,2\nB,Jam,3\nC,Oil,ask\n{headings}".encode())
+    empty, _ = grid.correct({}).groups
+    view = grid.correct({"step": "skip", "column": "2", "cause": empty.example.cause_key})
+    assert [group.numbers for group in view.groups] == [[4]]
+    assert "(1,200)" in str(view.steps[0])
+
+
+def test_unnamed_column_may_have_its_first_value_late(tmp_path: Path) -> None:
+    rows = "".join(f"Tea {number},2,\n" for number in range(250))
+    view = upload(tmp_path, f"Name,Price,\n{rows}Jam,3,new\n".encode()).correct({})
+    assert (view.header[-1], view.counts) == ("#3", {"ready": 251})

@@ -296,6 +296,8 @@ def test_malformed_tiers_are_an_invalid_row(shop: ImportingShop) -> None:
 def test_unknown_unit_code_is_asked_about(shop: ImportingShop) -> None:
     text = '{"sku": "A", "listing": {"title": "Tea", "unit": "QQQ"}}\n'
     assert "unit 'QQQ' of 'A' is unknown" in str(shop.import_text(text, format_name="ndjson").questions[0])
+    text += '{"sku": "B", "listing": {"title": "Jam", "unit": "QQR"}}\n'
+    assert "QQQ, QQR" in str(shop.import_text(text, format_name="ndjson").questions[0])
 
 
 def test_older_export_of_a_us_shop_keeps_its_gross_prices(shop: ImportingShop) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from msgspec.structs import replace
@@ -13,15 +13,16 @@ from coopnode.shop.imports.grid import recipes
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import Recipe, Step
 from coopnode.shop.imports.grid.shapes import stack_tables
-from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, GridTarget
+from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, Findings, GridTarget
 from coopnode.shop.imports.table_sources import AMOUNT
 
 MAX_STEPS = 1_000
-MAX_SKIPPED_ROWS = 1_000
-"""In one step."""
+MAX_SKIPPED_ROWS = 100_000
+MAX_REPLACED_CELLS = 8
+"""Both apply to one step."""
 DELIMITERS = {"comma": ",", "semicolon": ";", "tab": "\t", "bar": "|"}
 """By their names in the form."""
-_MAX_TEXT_CHARS = 200
+MAX_TEXT_CHARS = 200
 _SAMPLE_ROWS = 1_000
 
 
@@ -97,7 +98,7 @@ def _assign_matrix(table: CorrectedTable, recipe: Recipe, start: int, single: st
 
 def _parse_settings(recipe: Recipe, form: Mapping[str, str]) -> dict[str, str]:
     posted = {name.removeprefix("setting-"): text for name, text in form.items() if name.startswith("setting-")}
-    settings = {name: text[:_MAX_TEXT_CHARS] for name, text in {**recipe.settings, **posted}.items() if text}
+    settings = {name: text[:MAX_TEXT_CHARS] for name, text in {**recipe.settings, **posted}.items() if text}
     _require(CURRENCY.name not in settings or is_current_currency(settings[CURRENCY.name]))
     _require(DECIMAL.name not in settings or settings[DECIMAL.name] in DECIMAL.options)
     _require(UNIT.name not in settings or settings[UNIT.name] in UNIT.options)
@@ -110,7 +111,7 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
         return table.columns[index]
 
     def parse_rows() -> tuple[recipes.RowKey, ...]:
-        numbers = set(map(parse_index, form.get("rows", "").split()[:MAX_SKIPPED_ROWS]))
+        numbers = set(islice(_iter_row_numbers(table, target, form), MAX_SKIPPED_ROWS))
         columns = table.recipe.find_columns(*target.name_fields)[:1]
         if columns and form.get("column"):  # Once the file has another value there, the step is out of date.
             columns.append(parse_column())
@@ -123,8 +124,10 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
         case "skip":
             return recipes.SkipRows(parse_rows())
         case "replace":
-            old, new = (form.get(name, "")[:_MAX_TEXT_CHARS] for name in ("old", "new"))
+            old, new = (form.get(name, "")[:MAX_TEXT_CHARS] for name in ("old", "new"))
             return recipes.ReplaceText(parse_column(), old, new)
+        case "cells":
+            return recipes.ReplaceCells(parse_column(), _parse_replacements(form))
         case "fill":
             return recipes.FillDown(parse_column())
         case "join":
@@ -134,6 +137,23 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
         case name:
             _require(name == "keep")
             return recipes.KeepDuplicates()
+
+
+def _iter_row_numbers(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Iterator[int]:
+    """Yield the rows that a form lists, or all that have its cause, which may be too many to list."""
+    if cause := form.get("cause"):
+        return (outcome.number for outcome in target.check(table, Findings()) if outcome.cause_key == cause)
+    return map(parse_index, form.get("rows", "").split())
+
+
+def _parse_replacements(form: Mapping[str, str]) -> dict[str, str]:
+    """Return the new text of each cell for which one was entered."""
+    texts = {}
+    for index in range(MAX_REPLACED_CELLS):
+        if new := form.get(f"new-{index}", "").strip():
+            texts[form.get(f"old-{index}", "")[:MAX_TEXT_CHARS].casefold()] = new[:MAX_TEXT_CHARS]
+    _require(bool(texts))
+    return texts
 
 
 def _require(is_valid: bool) -> None:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import islice
 
 from coopnode.shop.imports.encodings import CODE_PAGES
@@ -14,6 +16,7 @@ from coopnode.shop.imports.grid.recipes import (
     FillDown,
     JoinColumns,
     Recipe,
+    ReplaceCells,
     ReplaceText,
     RowKey,
     SkipRows,
@@ -65,14 +68,15 @@ class CorrectedTable(TableSource):
         for columns in filter(None, (name_columns, self.columns)):
             indexes = tuple(map(self.columns.index, columns))
             pending = {row.number: _pick(row.cells, indexes) for row in rows if row.number not in keys}
-            matches: dict[_Values, list[int]] = {values: [] for values in pending.values()}
+            matches: dict[_Values, dict[int, int]] = {values: {} for values in pending.values()}
             for row in self._iter_source_rows() if pending else ():
                 if (values := _pick(row.cells, indexes)) in matches:
-                    matches[values].append(row.number)
+                    matches[values][row.number] = len(matches[values])
             for number, values in pending.items():
                 alike = matches[values]
                 if columns is self.columns or (len(alike) == 1 and values[0]):
-                    keys[number] = RowKey(dict(zip(columns, values, strict=True)), alike.index(number), len(alike))
+                    cells = dict(zip(columns, values, strict=True))
+                    keys[number] = RowKey(cells, alike[number], len(alike))
         return tuple(keys.values())
 
     def split_steps(self) -> tuple[list[Step], list[Step]]:
@@ -133,13 +137,14 @@ class _RowFinder:
 
     def __init__(self, steps: Sequence[Step], columns: Sequence[str]) -> None:
         self._columns = columns
-        self._steps: dict[_Indexes, dict[_Values, list[tuple[int, RowKey]]]] = defaultdict(dict)
+        self._steps: dict[_Indexes, dict[_Values, dict[int, list[int]]]] = defaultdict(dict)
+        """Columns -> their values -> position among the rows with these -> steps."""
         self._seen: Counter[tuple[_Indexes, _Values]] = Counter()
         for index, step in enumerate(steps):
             if isinstance(step, EditCell | SkipRows):
                 for key in step.rows if isinstance(step, SkipRows) else [step.row]:
                     indexes, values = self._locate(key)
-                    self._steps[indexes].setdefault(values, []).append((index, key))
+                    self._steps[indexes].setdefault(values, {}).setdefault(key.position, []).append(index)
         self.has_keys = bool(self._steps)
 
     def find_steps(self, cells: list[str]) -> list[int]:
@@ -147,7 +152,7 @@ class _RowFinder:
         matches = []
         for indexes, steps in self._steps.items():
             if (values := _pick(cells, indexes)) in steps:
-                matches += [index for index, key in steps[values] if key.position == self._seen[indexes, values]]
+                matches += steps[values].get(self._seen[indexes, values], [])
                 self._seen[indexes, values] += 1
         return matches
 
@@ -183,6 +188,8 @@ def _compile(step: Step, columns: Sequence[str]) -> Callable[[list[str]], None]:
             above = cells[index] = cells[index].strip() or above
         elif isinstance(step, JoinColumns):
             cells[index] = ", ".join(filter(None, _pick(cells, (index, columns.index(step.other)))))[:MAX_CELL_CHARS]
+        elif isinstance(step, ReplaceCells):
+            cells[index] = step.texts.get(cells[index].strip().casefold(), cells[index])
         else:
             cells[index] = _replace_text(cells[index].strip(), step)[:MAX_CELL_CHARS]
 
@@ -194,8 +201,14 @@ def _replace_text(cell: str, step: ReplaceText) -> str:
         return cell or step.new
     text = step.old.strip("*")
     if text in ("", step.old):
-        return cell.replace(step.old, step.new)
-    before, match, after = cell.partition(text)
-    if not match:
+        return step.new.join(_compile_text(step.old).split(cell))
+    if not (match := _compile_text(text).search(cell)):
         return cell
-    return ("" if step.old.startswith("*") else before) + step.new + ("" if step.old.endswith("*") else after)
+    before = "" if step.old.startswith("*") else cell[: match.start()]
+    after = "" if step.old.endswith("*") else cell[match.end() :]
+    return before + step.new + after
+
+
+@lru_cache(maxsize=1_024)
+def _compile_text(text: str) -> re.Pattern[str]:
+    return re.compile(re.escape(text), re.IGNORECASE)

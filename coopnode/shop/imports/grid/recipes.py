@@ -50,11 +50,19 @@ class SkipRows(Struct, frozen=True, tag="skip"):
 
 
 class ReplaceText(Struct, frozen=True, tag="replace"):
-    """Replace text in a column. A `*` at either end of `old` stands for the rest of the cell, and "" for no text."""
+    """Replace text, ignoring case. A `*` at either end of `old` stands for the rest of the cell, and "" for no text."""
 
     column: str
     old: str
     new: str
+
+
+class ReplaceCells(Struct, frozen=True, tag="cells"):
+    """Replace whole cells of a column, so that a text for "5K" leaves "1.5K" alone."""
+
+    column: str
+    texts: dict[str, str]
+    """Case-folded cell -> new text."""
 
 
 class FillDown(Struct, frozen=True, tag="fill"):
@@ -80,7 +88,7 @@ class ResolveRepeats(Struct, frozen=True, tag="repeats"):
     keep: bool
 
 
-ColumnStep = ReplaceText | FillDown | JoinColumns
+ColumnStep = ReplaceText | ReplaceCells | FillDown | JoinColumns
 Step = EditCell | SkipRows | ColumnStep | KeepDuplicates | ResolveRepeats
 
 
@@ -171,6 +179,8 @@ def describe_step(step: Step) -> Message:
             return Message("Skip rows ({count:,}), such as: {row}", count=len(rows), row=rows[0])
         case ReplaceText(column, old, new):
             return Message("Replace '{old}' with '{new}' in '{column}'", old=old, new=new, column=column)
+        case ReplaceCells(column, texts):
+            return describe_step(ReplaceText(column, " · ".join(texts), " · ".join(texts.values())))
         case FillDown(column):
             return Message("Fill down '{column}'", column=column)
         case JoinColumns(column, other):

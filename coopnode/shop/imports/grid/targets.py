@@ -33,6 +33,14 @@ class RowOutcome(Struct):
     is_repeat: bool = False
     """It is a duplicate that says nothing new."""
 
+    @property
+    def cause_key(self) -> str:
+        """The same for all rows that need attention for one reason, and "" if this one needs none."""
+        if self.cause is None or self.status == "skipped":
+            return ""
+        reason = self.cause.values.get("reason")
+        return f"{self.column}: {reason.id if isinstance(reason, Message) else self.cause.id}"
+
 
 class Setting(Struct, frozen=True):
     """A choice about the whole file."""

@@ -11,11 +11,16 @@ from itertools import islice
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
-from coopnode.common.units import find_unit
-from coopnode.shop.imports.grid.commands import DELIMITERS, MAX_SKIPPED_ROWS, get_header_choice
+from coopnode.shop.imports.grid.commands import (
+    DELIMITERS,
+    MAX_REPLACED_CELLS,
+    MAX_SKIPPED_ROWS,
+    MAX_TEXT_CHARS,
+    get_header_choice,
+)
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.editor import Draft, GridEditor, propose_fields
-from coopnode.shop.imports.grid.recipes import describe_step
+from coopnode.shop.imports.grid.recipes import JoinColumns, describe_step
 from coopnode.shop.imports.grid.shapes import HEADER_CHOICES, StackedTable
 from coopnode.shop.imports.grid.targets import CODE_PAGE, Findings, GridTarget, RowOutcome, RowStatus
 from coopnode.shop.imports.models import TABLE_ROWS
@@ -27,7 +32,6 @@ PAGE_ROWS = 40
 MAX_COLUMNS = 150
 _MAX_CAUSES = 12
 _ROWS_PER_CAUSE = 5
-_WORDED_NUMBER = re.compile(r"(?P<before>\D*?)[€$£]?\d(?:[\d.,' ]*\d)?(?: ?[€$£])?(?P<after>.*)")
 
 
 @dataclass
@@ -53,20 +57,13 @@ class CauseGroup:
     count: int = 0
     numbers: list[int] = field(default_factory=list)
     rows: list[GridRow] = field(default_factory=list)
+    values: list[str] = field(default_factory=list)
+    """The distinct refused cells, if they are few enough to replace one by one."""
 
     @property
     def faulty_cell(self) -> str:
         """The first row's cell in `column`."""
         return "" if self.column is None else self.rows[0].cells[self.column][:200]
-
-    @property
-    def surplus_text(self) -> str:
-        """What to offer for replacement: the words around a number, but nothing that valid numbers have too."""
-        match = _WORDED_NUMBER.fullmatch(self.faulty_cell)
-        text = (match["after"] or match["before"]) if match else self.faulty_cell
-        if match and _may_state_amount(text):
-            return ""
-        return text if text.strip("0123456789.,'+-() ") else ""
 
 
 @dataclass
@@ -107,6 +104,12 @@ class GridView:
         """The corrections so far."""
         return list(map(describe_step, self.table.recipe.steps))
 
+    def list_joined(self, index: int) -> list[int]:
+        """Return a column and those that were appended to it."""
+        columns = self.table.columns
+        joins = (step for step in self.table.recipe.steps if isinstance(step, JoinColumns))
+        return [index, *(columns.index(step.other) for step in joins if step.column == columns[index])]
+
 
 def build_view(
     editor: GridEditor, target: GridTarget, draft: Draft | None, page: str = "", *, is_quick: bool = False
@@ -127,7 +130,7 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     view.header = _list_headings(table)[:MAX_COLUMNS]
     end = view.page * PAGE_ROWS
     outcomes: dict[int, list[RowOutcome]] = defaultdict(list)
-    groups: dict[object, CauseGroup] = {}
+    groups: dict[str, CauseGroup] = {}
     on_page: list[int] = []
     try:
         if is_quick and any(islice(table.stacked.iter_raw_rows(), end + QUICK_ROWS, None)):
@@ -149,15 +152,10 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     rows = _load_rows(view, {*outcomes, *on_page}, outcomes)
     for group in view.groups:
         group.rows = [rows.pop(number) for number in group.numbers[:_ROWS_PER_CAUSE] if number in rows]
+        group.values = _list_refused_values(view.table, group)
     view.groups = [group for group in view.groups if group.rows]
     view.rows = [rows[number] for number in on_page[:PAGE_ROWS] if number in rows]
     return view
-
-
-def _may_state_amount(text: str) -> bool:
-    """Return whether a number could mean something else without this text, as with "/kg" or "for 6"."""
-    aliases = set(map(find_unit, re.findall(r"\w+", text)))
-    return bool(re.search(r"[/\\\d]", text) or aliases - {None, find_unit("piece")})
 
 
 def _list_headings(table: CorrectedTable) -> tuple[str, ...]:
@@ -187,12 +185,10 @@ def _describe_header(view: GridView, draft: Draft) -> None:
                 view.doubts[column] = name
 
 
-def _add_to_group(groups: dict[object, CauseGroup], outcome: RowOutcome, table: CorrectedTable) -> bool:
+def _add_to_group(groups: dict[str, CauseGroup], outcome: RowOutcome, table: CorrectedTable) -> bool:
     """Count a row under its cause, if it needs attention, and return whether it is shown there."""
-    if outcome.cause is None or outcome.status == "skipped":
+    if not (key := outcome.cause_key):
         return False
-    reason = outcome.cause.values.get("reason")
-    key = outcome.column, reason.id if isinstance(reason, Message) else outcome.cause.id
     if key not in groups:
         if len(groups) == _MAX_CAUSES:
             return False
@@ -203,6 +199,20 @@ def _add_to_group(groups: dict[object, CauseGroup], outcome: RowOutcome, table: 
     if group.count <= MAX_SKIPPED_ROWS:
         group.numbers.append(outcome.number)
     return group.count <= _ROWS_PER_CAUSE
+
+
+def _list_refused_values(table: CorrectedTable, group: CauseGroup) -> list[str]:
+    if group.column is None or group.example.status != "refused" or group.example.is_duplicate:
+        return []
+    numbers = set(group.numbers)
+    values: dict[str, str] = {}
+    for row in islice((row for row in table.iter_body() if row.number in numbers), len(numbers)):
+        cell = _fit_cells(row, len(table.columns))[group.column]
+        values.setdefault(cell.casefold(), cell)
+        if len(values) > MAX_REPLACED_CELLS:
+            return []
+    # A form would change a line break.
+    return [cell for cell in values.values() if len(cell) <= MAX_TEXT_CHARS and len(cell.splitlines()) == 1]
 
 
 def _load_rows(view: GridView, numbers: Iterable[int], outcomes: dict[int, list[RowOutcome]]) -> dict[int, GridRow]:
