@@ -137,7 +137,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     (order_row,) = (await hardware.perform(rpc(ListOrders)))["orders"]
     fields = {"status": "ready", "lines": [[0, 1]]}
     await hardware.perform(rpc(SubmitOrderAction), order=order_row["id"], action="shipment", data=fields)
-    await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
+    await refresh_until_shown(page, re.compile("Shipment 1: packed for delivery"), 1)
     await expect(page.locator(".order").get_by_text("accepted", exact=True)).to_have_count(3)
     await expect(
         page.locator(".order").get_by_text("partly fulfilled", exact=True)
