@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.i18n import to_date
-from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import format_money, parse_price_input
 from coopnode.modules.joint_payments import licenses, views
 from coopnode.modules.joint_payments import rpc_schemas as schemas
@@ -22,7 +20,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.ledger.periods import parse_past_day
+from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import operations as orders
 from coopnode.shop.orders.seller_automation import require_recovered
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
@@ -149,7 +147,8 @@ def _record(
     if method not in schemas.MANUAL_METHODS:
         choices = ", ".join(schemas.MANUAL_METHODS)
         raise InvalidInputError("Say how the money moved: {choices}.", choices=choices).for_field("method")
-    fields: dict[str, object] = {"method": method, "paid_ms": _parse_paid_ms(mailbox.context, request.date)}
+    paid_ms = parse_payment_time(request.date, mailbox.context.env.now_ms(), mailbox.context.config.zone)
+    fields: dict[str, object] = {"method": method, "paid_ms": paid_ms}
     if request.amount.strip():
         fields["amount_minor"] = _parse_amount(request.amount, payment.currency, MAX_PRICE_MINOR)
     orders.send_order_event(mailbox, payment_id, OrderSide.SELLER, kind, fields, keep_price=True)
@@ -191,7 +190,7 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
             currency=truncate_input(account.currency),
         )
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
-    paid_ms = _parse_paid_ms(context, request.date)
+    paid_ms = parse_payment_time(request.date, context.env.now_ms(), context.config.zone)
     for thread_id, available_minor in available.items():
         if part_minor := min(left_minor, available_minor):
             orders.send_order_event(mailbox, thread_id, *event, {"amount_minor": part_minor, "paid_ms": paid_ms})
@@ -205,12 +204,6 @@ def _parse_amount(text: str, currency: str, limit_minor: int, field: str = "amou
         limit = format_money(limit_minor, currency)
         raise InvalidInputError("Enter an amount above zero and up to {limit}.", limit=limit).for_field(field)
     return amount_minor
-
-
-def _parse_paid_ms(context: NodeContext, text: str) -> int:
-    today = to_date(context.env.now_ms(), context.config.zone)
-    day = parse_past_day(text, today, "date")
-    return context.env.now_ms() if day == today else parse_date_ms(str(day))
 
 
 OPERATIONS = (

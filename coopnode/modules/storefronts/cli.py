@@ -292,6 +292,6 @@ add_operation(
 )
 add_operation(storefront, rpc_schemas.ListCommissions, _print_commissions)
 add_operation(
-    storefront, rpc_schemas.MarkCommissionsPaid, "Recorded. Nothing is outstanding for these orders.", "'The Mill'"
+    storefront, rpc_schemas.MarkCommissionsPaid, "Recorded. See `coopnode storefront earnings`.", "'The Mill'"
 )
 add_operation(storefront, rpc_schemas.DisputeCommission, "Sent to {result.member_name}.", "Mill 2026-00003 'Paid cash'")

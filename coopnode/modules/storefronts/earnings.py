@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import format_month
+from coopnode.common.money import parse_price_input
 from coopnode.modules.bills import service as bill_service
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey, BillRecord
@@ -28,6 +29,7 @@ from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.orders.commissions import COMMISSION_DISPUTE
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, PAID, RECEIVED
 from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.ledger.periods import parse_payment_time
 
 ENDED_SHOWN_MS = 90 * DAY_MS
 
@@ -102,8 +104,13 @@ def mark_commissions_paid(
         and request.period in ("", format_month(key.month))
         and request.currency.upper() in ("", key.currency)
     }
+    if request.amount.strip() and len(due) > 1:
+        raise InvalidInputError("An amount applies to one month and currency. Specify them.").for_field("amount")
+    paid_ms = parse_payment_time(request.date, context.env.now_ms(), context.config.zone)
     for key, due_minor in due.items():
-        bills.record_payment(MessageBox(tx, context), key, due_minor, context.env.now_ms())
+        paid_minor = parse_price_input(request.amount, key.currency, "amount") if request.amount.strip() else due_minor
+        sign = 1 if due_minor > 0 else -1  # An overpaid commission is paid back.
+        bills.record_payment(MessageBox(tx, context), key, sign * abs(paid_minor), paid_ms)
     rows = [row for row in tx.table(StorefrontTable).list_commissions() if row.is_due and _get_key(row) in due]
     if not due:
         raise NotFoundError("No commission is due between you and this member.")

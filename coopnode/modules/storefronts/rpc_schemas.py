@@ -363,10 +363,12 @@ class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
 
 
 class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):
-    """Record that MEMBER has paid all commission due."""
+    """Record that MEMBER has paid the commission due. Each side records it in their own books."""
 
     permission = Permission.PAYMENTS_WRITE
     member: str
     owed: Annotated[bool, Option("Record a payment from you to MEMBER instead.")] = False
     period: Annotated[str, Option("Only this month, such as 2026-12.")] = ""
     currency: Annotated[str, Option("Only this currency.", kind="currency")] = ""
+    amount: Annotated[str, Option("What was paid for that month, if not the amount due.")] = ""
+    date: Annotated[str, Option("When the money moved (YYYY-MM-DD). Default: today.")] = ""

@@ -155,7 +155,7 @@ def write_xero(export: LedgerExport) -> str:
 def require_numbers(codes: Iterable[str], get_number: Callable[[str], str]) -> dict[str, str]:
     """Return the accounts' numbers by code. Raises InvalidInputError, naming all that have none."""
     numbers = {code: get_number(code) for code in sorted(set(codes))}
-    if missing := [accounts.get_name(code) for code, number in numbers.items() if not number]:
+    if missing := [f"{accounts.get_name(code)} (`{code}`)" for code, number in numbers.items() if not number]:
         raise InvalidInputError(
             "Enter your bookkeeper's numbers for these accounts under Account mapping (`coopnode books map`): {names}.",
             names=", ".join(missing),

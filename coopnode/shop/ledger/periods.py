@@ -6,7 +6,7 @@ import re
 from calendar import monthrange
 from collections.abc import Iterable
 from contextlib import suppress
-from datetime import UTC, date, timedelta
+from datetime import UTC, date, timedelta, tzinfo
 from typing import NamedTuple
 
 from coopnode.common.errors import InvalidInputError
@@ -76,6 +76,13 @@ def parse_date_range(text: str, today: date) -> DateRange:
         if first <= last:
             return DateRange(first, last)
     raise InvalidInputError("Enter a period such as 2027-01, 2027-Q1, 2027 or 2027-01-01..2027-01-15.")
+
+
+def parse_payment_time(text: str, now_ms: int, zone: tzinfo) -> int:
+    """Return the time to record for an entered `date`, as `to_entered_date` reads it. Raises InvalidInputError."""
+    today = to_date(now_ms, zone)
+    day = parse_past_day(text, today, "date")
+    return now_ms if day == today else parse_date_ms(str(day))
 
 
 def parse_past_day(text: str, today: date, field: str) -> date:

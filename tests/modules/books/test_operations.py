@@ -92,7 +92,7 @@ def test_voided_monthly_invoice_is_billed_again_by_hand(env: OrderEnvironment) -
 def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
     sell_for_cash(env, items=[{"sku": "PAN", "quantity": 1}])
     with pytest.raises(
-        InvalidInputError, match="Cash and bank:Cash, Liabilities:Tax payable:Germany:19%, Income:Sales"
+        InvalidInputError, match=r"Cash \(`assets:money:cash`\), .*Tax payable:Germany:19% .*Income:Sales"
     ):
         export(env, "xero")
     for account, name in (("sales", "Sales"), ("revenue", "=1+1")):

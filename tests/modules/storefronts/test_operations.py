@@ -298,6 +298,10 @@ def test_each_side_records_commission_payments_separately(storefront_env: Storef
     assert [
         row["outstanding"]["minor"] for row in storefront_env.net.run_operation("anna", rpc(ListCommissions))["owed"]
     ] == [94]
+    with pytest.raises(InvalidInputError, match="future"):
+        storefront_env.post.execute("anna", rpc(MarkCommissionsPaid), member="bert", owed=True, date="2099-01-01")
+    storefront_env.post.execute("anna", rpc(MarkCommissionsPaid), member="bert", owed=True, amount="1.00")
+    assert storefront_env.net.run_operation("anna", rpc(ListCommissions))["owed"][0]["outstanding"]["minor"] == -6
     storefront_env.post.execute("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert [
         row["outstanding"]["minor"] for row in storefront_env.net.run_operation("anna", rpc(ListCommissions))["owed"]
