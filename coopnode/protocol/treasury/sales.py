@@ -220,7 +220,7 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     # The supplier owes the fee on the bulk order.
     if group_buys.is_group_buy_share(order) and not is_guest_party(order.buyer):
         lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
-        share_minor = max(0, net_minor - ROUNDING_ALLOWANCE_MINOR) * max(quoted_bp, lowest_bp) // BP_SCALE
+        share_minor = compute_share_fee(net_minor, max(quoted_bp, lowest_bp))
         return net_minor, 0, billed_minor, share_minor, 0
     fee_minor = compute_fee(net_minor, max(quoted_bp, fee_at(quoted_ms)))
     return net_minor, fee_minor, billed_minor, 0, fee_minor if group_buys.is_group_buy_purchase(order) else 0
@@ -232,6 +232,11 @@ def _is_collected_by_other(order: OrderState) -> bool:
 
 def _compute_sale_id(id_fields: list[Any]) -> bytes:
     return hashlib.sha256(b"coopnode/sale/v1\0" + encode(id_fields)).digest()
+
+
+def compute_share_fee(net_minor: int, fee_bp: int) -> int:
+    """Return the fee on a group buy share, rounded down so that the shares' fees never exceed the bulk order's."""
+    return max(0, net_minor - ROUNDING_ALLOWANCE_MINOR) * fee_bp // BP_SCALE
 
 
 def compute_fee(net_minor: int, fee_bp: int) -> int:

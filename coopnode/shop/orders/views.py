@@ -22,7 +22,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import OutboxEntry
 from coopnode.protocol.decimals import decode_decimal
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import amendments, commissions, invoices, transitions
 from coopnode.protocol.orders.bodies import QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus, ShippingKind
@@ -432,8 +432,10 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderC
     fee_bp = quote.get("fee_bp", 0)
     if not fee_bp:
         return None
-    fee_minor = sales.compute_fee(order.total.goods_net_minor, fee_bp)
     has_other_payer = is_group_buy_share(order) and "fee_payer" in quote
+    is_uncovered = is_group_buy_share(order) and not has_other_payer and not is_guest_party(order.buyer)
+    compute = sales.compute_share_fee if is_uncovered else sales.compute_fee
+    fee_minor = compute(order.total.goods_net_minor, fee_bp)
     return schemas.OrderCoopFee(
         minor=fee_minor,
         currency=order.currency,

@@ -224,6 +224,8 @@ def _build_sections(
     rows = list(items)
     rows.append(("rebates", statement.rebates.minor, None, None, ""))
     rows.append(("clawback", -statement.clawback.minor, None, None, ""))
+    itemized_minor = sum(row[1] for row in rows if row[0] in ("fees", "clawback"))
+    rows.append(("other_fees", -statement.fee.minor - itemized_minor, None, None, ""))
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []
     titles = {
@@ -235,8 +237,9 @@ def _build_sections(
         "collected_for_others": _("Collected for other members"),
         "rebates": _("Supplier rebates"),
         "fees": _("Fees"),
+        "other_fees": _("Fees on group buys, and fee adjustments"),
         "clawback": _("Patronage refund taken back after returns"),
-        "adjustments": _("Unconfirmed amounts and fee adjustments"),
+        "adjustments": _("Unconfirmed amounts"),
     }
     for kind, title in titles.items():
         if views := [
