@@ -22,10 +22,12 @@ from coopnode.node.state import own_records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance.state import PolicyEntry
+from coopnode.protocol.treasury.sales_reports import MAX_MONTH
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from coopnode.shop.orders.rpc_schemas import CloseOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CloseOrder, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment, create_environment
 from tests.modules.group_buys.organizer_backup import back_up_organizer, restore_organizer
 from tests.shop.treasury.treasury_coop import appoint_treasurer
@@ -180,6 +182,12 @@ def test_organizer_can_pass_on_the_fee(env: GroupBuyEnvironment) -> None:
     assert "5 percent of the goods (now €5.72)" in act(env, schemas.SendPurchaseOrder, by_hand=True)["notes"][0]
     act(env, schemas.ReceiveDelivery, freight="5.72")
     assert "costs €121.44. After the accepted shares, you pay €0.00" in act(env, schemas.GetGroupBuy)["notes"][0]
+    for row in env.execute("bert", rpc(ListOrders))["orders"]:
+        env.execute("bert", rpc(SubmitOrderAction), order=row["id"], action="confirm_payment", data={})
+    charged = env.execute("bert", lambda tx, _: tx.table(TreasurySaleTable).list_by_period(0, MAX_MONTH, "EUR"))
+    assert len(charged) == 2
+    for thread_id, sale in charged:
+        assert env.execute("bert", rpc(GetOrder), order=thread_id.hex())["coop_fee"]["minor"] == sale.share_fee_minor
 
 
 def test_price_list_can_be_removed_once_the_order_is_sent(env: GroupBuyEnvironment) -> None:

@@ -41,6 +41,7 @@ AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
 NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "pending", "100 %")
 EXCLUDED = {"catalogs"}
 UNORDERED_METHODS = {
+    "CollectingTable.list_accounts",
     "CompanyTable.list_user_ids",
     "FeedSaleTable.list_unreported",
     "GoalRoomTable.list_entries",
