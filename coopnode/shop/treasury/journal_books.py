@@ -92,7 +92,19 @@ class JournalBooks:
             rows = [(payment.entry_id, paid), *self._iter_rebate_shares(payment)]
             yield from ((record_id, netted.get(entry.id, entry)) for record_id, entry in rows)
             if reversal := payment.reversal:
-                yield from ((reversal.entry_id, _reverse(entry, payment.entry_id, reversal)) for _, entry in rows)
+                for _, entry in rows:
+                    yield (
+                        reversal.entry_id,
+                        _reverse(self._move_to_open_statement(entry, reversal), payment.entry_id, reversal),
+                    )
+
+    def _move_to_open_statement(self, entry: LedgerEntry, reversal: journal.JournalReversal) -> LedgerEntry:
+        """Keep a reversal from taking a rebate off a closed month's statement, which has probably been paid."""
+        key = self.journal.keys[reversal.entry_id]
+        is_closed = any(row.month >= entry.statement_month and not row.covers(*key) for row in self.journal.closings)
+        if entry.type == REBATE_SHARE and is_closed:
+            return replace(entry, statement_month=to_month(reversal.at_ms))
+        return entry
 
     def _iter_netted(self, payments: list[LedgerEntry]) -> Iterator[LedgerEntry]:
         """Yield replacements for a statement's fee and rest that were recorded together, and so were one transfer."""
