@@ -31,7 +31,7 @@ PROPOSAL_EVENT = "amendment_proposal"
 _ = i18n._
 ngettext = i18n.ngettext
 GOODS_STAY_ORDERED = Message(
-    "The goods stay ordered without the delivery. Pick up any open orders, or cancel them too."
+    "For this delivery there is nothing to pay. Any open orders remain: pick them up, or cancel them too."
 )
 _MAX_TITLES = 3
 _DELIVERY_ERRORS: dict[str, Message] = {
