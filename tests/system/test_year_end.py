@@ -102,7 +102,7 @@ def test_year_end(year: TradingYear) -> None:
 def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: TradingYear) -> None:
     rebate = year.divide_rebate("30")
     set_time(year.env, "2028-02-03T09:00Z")
-    year.run(COOP, CloseBooks, period="2027")
+    year.run(COOP, CloseBooks, period="2027", incomplete=True)
     year.run("cara", ReverseJournalEntry, entry=rebate, reason="Wrong report")
     statements = (year.run("anna", GetStatement, period=month)["statements"][0] for month in ("2027-12", "2028-02"))
     assert [row["balance"]["minor"] for row in statements] == [1_000, -1_000]

@@ -72,7 +72,7 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         text = page.text
         assert ["checked" in field for _, field in page.tags if field.get("name") == "shipping_method"] == [True]
         assert "Combined delivery: The Mill" in text
-        assert "or cancel them too" in text
+        assert "The goods stay ordered" in text
         assert "Your 3 orders" in text
         assert "once all other sellers have confirmed" in text, "the corner shop's node is offline"
     coop.close()
