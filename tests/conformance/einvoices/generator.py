@@ -177,7 +177,7 @@ class _Scenario:
         if has_method:
             self._call(AddPaymentMethod, method={"name": "Pay"} | rng.choice(PAYMENT_METHODS))
         items = [
-            self._add_listing(f"item{line}", currency, "exemption_reason" in seller)
+            self._add_listing(f"{self.number}-item{line}", currency, "exemption_reason" in seller)
             for line in range(rng.randint(1, 4))
         ]
         method = rng.choices(("parcel", "pick-up"), (3, 1))[0]
@@ -228,7 +228,7 @@ class _Scenario:
         )
         for option in options:
             listing |= option if rng.random() < 0.25 else {}
-        if sku == "item1" and self.number % 3 == 0:  # mixes tax categories for a business abroad
+        if sku.endswith("item1") and self.number % 3 == 0:  # mixes tax categories for a business abroad
             listing["fulfillment"] = "service"
         if "deposit_minor" not in listing and rng.random() < 0.15:
             listing |= {"unit": "KGM", "quantity_step": "0.05", "weight_tolerance_bp": 1_000}
