@@ -43,10 +43,10 @@ def _check_value(value: object, info: Type, path: str) -> None:
         case UnionType(types=variants), _:
             for variant in variants:
                 _check_value(value, variant, path)
-        case CollectionType(item_type=item_type), list(items):
-            for index, item in enumerate(items):
+        case CollectionType(item_type=item_type, max_length=limit), list(items) if _has_fields(item_type):
+            for index, item in enumerate(items[:limit]):
                 _check_value(item, item_type, f"{path.removesuffix('.')}[{index}].")
-        case DictType(value_type=item_type), dict(entries):
+        case DictType(value_type=item_type), dict(entries) if _has_fields(item_type):
             for key, item in entries.items():
                 _check_value(item, item_type, f"{path}{key[:_MAX_SHOWN_CHARS]}.")
         case StructType(fields=fields, tag_field=None), dict(entries):
@@ -54,3 +54,13 @@ def _check_value(value: object, info: Type, path: str) -> None:
             require_known_names(entries, types, path)
             for name, item in entries.items():
                 _check_value(item, types[name], f"{path}{name}.")
+
+
+def _has_fields(info: Type) -> bool:
+    """Return whether a type contains a struct. Walking through other values would only hold up the event loop."""
+    match info:
+        case Metadata(type=inner) | CollectionType(item_type=inner) | DictType(value_type=inner):
+            return _has_fields(inner)
+        case UnionType(types=variants):
+            return any(map(_has_fields, variants))
+    return isinstance(info, StructType)
