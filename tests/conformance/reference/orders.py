@@ -175,7 +175,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "named_taxes": boolean,
             "joint_payment": open_map(
                 {
-                    "subject": binary(16, 16),
+                    "subject": binary(16),
                     "currency": check_currency,
                     "in_advance": boolean,
                     "method": text_field(1, 120),
