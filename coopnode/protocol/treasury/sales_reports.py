@@ -313,7 +313,8 @@ def _compute_carried_fee(totals: MemberTotals) -> int:
     Self-reported guest sales are kept apart, so that their returns cannot cancel fees that others can prove.
     """
     excess_minor = max(0, -totals.guest_fee_minor) + max(0, totals.guest_fee_minor - totals.fee_minor)
-    return compute_uncovered_fee(totals) + excess_minor
+    uncovered_minor = compute_uncovered_fee(totals)
+    return uncovered_minor + excess_minor
 
 
 def compute_uncovered_fee(totals: MemberTotals) -> int:
