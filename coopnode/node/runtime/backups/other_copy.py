@@ -191,7 +191,9 @@ def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -
     # The continuous backup is some seconds behind the catalog.
     covered_ms = max((head.version.rev // 1_000 + MINUTE_MS for head in _list_heads(source, context)), default=0)
     with fork_report.edit_report(tx) as report:
-        report.newer_backups = {name: size for name, size in report.newer_backups.items() if size > sizes.get(name, 0)}
+        report.newer_backups = {
+            name: size for name, size in report.newer_backups.items() if size > state.get_included_size(sizes, name)
+        }
         if covered_ms >= report.other_copy_ms:
             report.forget_other_copy()
 

@@ -255,7 +255,7 @@ class BackupReplica:
     async def _report_branch(self, stored: StoredLog, *, is_diverged: bool) -> None:
         def report(tx: Transaction) -> None:
             # The operator may have merged that copy while the store was answering.
-            if is_diverged or stored.size > state.load_state(tx).known_sizes.get(stored.name, 0):
+            if is_diverged or stored.size > state.get_included_size(state.load_state(tx).known_sizes, stored.name):
                 self._host.context.notice_newer_backup(tx, stored.name, stored.size)
 
         self._foreign.add(stored.name)
