@@ -153,10 +153,11 @@ test-e2e: venv ## only the tests that start node processes
 	$(PYTEST) -m e2e $(ARGS)
 
 .PHONY: test-system
-test-system: venv ## real nodes through trade, votes and accidents in a random world (SEED=1 or 1-20), an upgrade and a month end
+test-system: venv ## real nodes through trade, votes and accidents in a random world (SEED=1 or 1-20), upgrades and a month end
 	$(PYTEST) tests/system/test_month_end.py
 	$(BIN)/python -m tests.system --seeds $(SEED) $(ARGS)
 	$(BIN)/python -m tests.system --upgrade --seeds $(SEED) $(ARGS)
+	$(BIN)/python -m tests.system --from-previous --seeds $(SEED) $(ARGS)
 
 .PHONY: test-long
 test-long: venv ## large simulations and exhaustive variants of unit tests (a quarter of an hour)

@@ -60,6 +60,15 @@ def drop_replaced_commands(cli: dict[str, Any]) -> None:
         del cli["results"][operation]
 
 
+def drop_new_fields(new: Any, old: Any) -> Any:
+    """Return JSON output without the fields that an earlier release's lacks."""
+    if isinstance(new, dict) and isinstance(old, dict):
+        return {key: drop_new_fields(value, old[key]) for key, value in new.items() if key in old}
+    if isinstance(new, list) and isinstance(old, list) and len(new) == len(old):
+        return list(map(drop_new_fields, new, old))
+    return new
+
+
 def _describe_command(command: click.Command) -> dict[str, Any]:
     children = command.commands if isinstance(command, click.Group) else {}
     options = [param for param in command.params if isinstance(param, click.Option)]

@@ -19,7 +19,7 @@ from coopnode.node.storage import open_database
 from coopnode.node.storage.change_log import ChangeLog
 from coopnode.node.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
 from tests.compatibility.clock import fixture_clock
-from tests.compatibility.contract import ContractComparison, build_contracts, drop_replaced_commands
+from tests.compatibility.contract import ContractComparison, build_contracts, drop_new_fields, drop_replaced_commands
 from tests.compatibility.freeze import PASSPHRASE, RELEASES
 from tests.support.cli_runner import NodeCli
 
@@ -40,14 +40,6 @@ def stored(release: Path, tmp_path: Path) -> Iterator[Path]:
             path.write_bytes(file.read())
     with fixture_clock(hours_later=1):
         yield tmp_path
-
-
-def drop_new_fields(new: Any, old: Any) -> Any:
-    if isinstance(new, dict) and isinstance(old, dict):
-        return {key: drop_new_fields(value, old[key]) for key, value in new.items() if key in old}
-    if isinstance(new, list) and isinstance(old, list) and len(new) == len(old):
-        return list(map(drop_new_fields, new, old))
-    return new
 
 
 def test_released_version_has_fixtures() -> None:

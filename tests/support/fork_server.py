@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import multiprocessing.connection
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -106,8 +107,6 @@ def list_changed_variables() -> set[str]:
 def _run(
     args: list[str], environment: dict[str, str], stdout: Path, stderr: Path, setup: Callable[[], None] | None
 ) -> None:
-    from coopnode.node.cli import main
-
     os.environ.clear()
     os.environ.update(environment)
     for descriptor, path, mode in ((0, Path(os.devnull), "rb"), (1, stdout, "ab"), (2, stderr, "ab")):
@@ -117,4 +116,4 @@ def _run(
     sys.orig_argv = [sys.executable, "-m", *sys.argv]  # what `coopnode restart` executes
     if setup is not None:
         setup()
-    main(prog_name="coopnode")
+    runpy.run_module("coopnode", run_name="__main__")  # the one entry point that all releases have

@@ -10,6 +10,7 @@ import time
 import traceback
 from pathlib import Path
 
+from tests.system.previous_release import run_upgrade_from_previous_release
 from tests.system.scenario import run_seed
 from tests.system.upgrades import run_upgrade
 from tests.system.world import DEFAULT_SHIFTS
@@ -27,6 +28,7 @@ def main() -> None:
     parser.add_argument("--shifts", type=int, default=DEFAULT_SHIFTS, help="days and nights, with an accident in each")
     parser.add_argument("--release", type=Path, help="run the nodes of another checkout")
     parser.add_argument("--upgrade", action="store_true", help="instead, move five members to the next release")
+    parser.add_argument("--from-previous", action="store_true", help="instead, upgrade four from the last release")
     options = parser.parse_args()
     results = {seed: _try_seed(seed, options) for seed in options.seeds}
     if failed := [seed for seed, has_passed in results.items() if not has_passed]:
@@ -41,6 +43,8 @@ def _try_seed(seed: int, options: argparse.Namespace) -> bool:
     try:
         if options.upgrade:
             run_upgrade(base, seed)
+        elif options.from_previous:
+            run_upgrade_from_previous_release(base, seed)
         else:
             run_seed(base, seed, options.shifts, options.release)
     except Exception:

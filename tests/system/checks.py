@@ -74,7 +74,7 @@ def check_groups(coop: Coop) -> None:
     """Members who can reach each other converge, and what `status` says is true."""
     for group in coop.list_groups():
         check_connections(coop, group)
-        coop.clock.retry(partial(_check_catalogs, coop, group))
+        coop.clock.retry(partial(check_catalogs, coop, group))
         coop.clock.retry(partial(_check_status, coop, group))
 
 
@@ -91,7 +91,8 @@ def check_connections(coop: Coop, group: Sequence[Machine]) -> None:
         coop.clock.retry(partial(check, member))
 
 
-def _check_catalogs(coop: Coop, group: Sequence[Machine]) -> None:
+def check_catalogs(coop: Coop, group: Sequence[Machine]) -> None:
+    """All sites of a group show the same stock, which for its own sellers is the model's."""
     for seller in coop.members.values():
         views = {site: (_read_stock(site, seller, BOX_SKU), *_read_edited_stock(coop, site, seller)) for site in group}
         assert len(set(views.values())) == 1, f"the sites disagree about {seller}'s stock: {views}"

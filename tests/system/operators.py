@@ -15,7 +15,18 @@ from tests.system.model import BOX_SKU, CAKE_SKU, INITIAL_STOCK, PRICE_MINOR
 
 
 def found_coop(coop: Coop) -> None:
-    """Install all nodes, found a co-op with the default charter, and stock each shop."""
+    """Found a co-op, and stock each shop."""
+    members = list(coop.members.values())
+    join_members(coop)
+    checks.check_connections(coop, members)
+    for member in members:
+        stock_shop(coop, member)
+    coop.clock.jump(HOUR_MS)
+    checks.check_groups(coop)
+
+
+def join_members(coop: Coop) -> None:
+    """Install and start all nodes. The first creates a co-op with the default charter, and the others join it."""
     members = list(coop.members.values())
     founder, *others = members
     for member in members:
@@ -25,14 +36,9 @@ def found_coop(coop: Coop) -> None:
     invitation = founder.cli("coop", "invite", "--uses", str(len(others)))["invitation"]
     for member in others:
         member.cli("coop", "join", invitation)
-    checks.check_connections(coop, members)
-    for member in members:
-        _stock_shop(coop, member)
-    coop.clock.jump(HOUR_MS)
-    checks.check_groups(coop)
 
 
-def _stock_shop(coop: Coop, member: Machine) -> None:
+def stock_shop(coop: Coop, member: Machine) -> None:
     member.member_id = member.call("status")["member"]
     for sku in (BOX_SKU, CAKE_SKU):
         listing = {"title": f"{member} {sku}", "price_minor": PRICE_MINOR, "currency": "EUR", "tax_bp": 700}
@@ -77,14 +83,14 @@ def continue_without_absentees(coop: Coop, group: Iterable[Machine]) -> None:
             member.cli("coop", "continue", "--yes")
 
 
-def restore_with_sheet(coop: Coop, member: Machine, group: Iterable[Machine]) -> None:
+def restore_with_sheet(coop: Coop, member: Machine, group: Iterable[Machine], *options: str) -> None:
     """Restore from another member's address or, if none is reachable, wait at one's own for the holders to dial."""
     addresses = [other.uplink.url for other in group if other is not member and other.is_reachable]
     coop.log(f"{member} restores with the recovery sheet")
     if addresses:
-        member.cli("restore", "--from", addresses[0])
+        member.cli("restore", "--from", addresses[0], *options)
     else:
-        member.cli("restore", "--from", member.uplink.url, "--listen", member.listen_address)
+        member.cli("restore", "--from", member.uplink.url, "--listen", member.listen_address, *options)
     confirm_destinations(coop, member)
 
 

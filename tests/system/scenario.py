@@ -40,10 +40,17 @@ def run_world(base: Path, world: World, rng: Random, source: Path | None = None)
 
 @contextmanager
 def open_coop(base: Path, world: World, rng: Random, source: Path | None = None) -> Iterator[Coop]:
-    """Found a co-op, and stop its nodes at the end. An exception gets a note with the world and the last events."""
+    """Found a co-op on the machines of `open_machines`."""
+    with open_machines(base, world, rng, source) as coop:
+        operators.found_coop(coop)
+        yield coop
+
+
+@contextmanager
+def open_machines(base: Path, world: World, rng: Random, source: Path | None) -> Iterator[Coop]:
+    """Stop all nodes at the end. An exception gets a note with the world and the last events."""
     coop = Coop(base, world, rng, source)
     try:
-        operators.found_coop(coop)
         yield coop
     except BaseException as error:  # also pytest's timeout and Ctrl-C
         error.add_note(f"\n{coop.describe()}")

@@ -9,9 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 import time
-from collections.abc import Callable, Sequence
 from contextlib import closing
-from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -21,7 +19,7 @@ from tests.support.next_release import NEXT_RULES, NEXT_VERSION, build_next_rele
 from tests.system import accidents, checks, trade, votes
 from tests.system.coop import Coop, list_names
 from tests.system.machine import Machine
-from tests.system.model import NET_PRICE_MINOR, Poll
+from tests.system.model import NET_PRICE_MINOR
 from tests.system.scenario import check_records, open_coop
 from tests.system.world import NAMES, Accident, MemberProfile, World
 
@@ -77,10 +75,10 @@ class RollingUpgrade:
         self._sell(*self._rng.sample(self._members, 2))
         poll = votes.propose(self._coop, self._voters, "During the upgrades", "--secret")
         self._sell(self._waverer, self._pick_other(self._waverer))
-        self._start_secret_vote(poll)
-        self._cast(poll, self._members[:2])
+        votes.start_secret_vote(self._coop, poll)
+        votes.cast_all(self._coop, poll, self._members[:2])
         self._sell(self._holdout, self._waverer)
-        self._cast(poll, self._members[2:])
+        votes.cast_all(self._coop, poll, self._members[2:])
         self._clock.jump(8 * DAY_MS)
         self._interrupt()
         self._sell(*self._rng.sample(self._members, 2))
@@ -99,25 +97,27 @@ class RollingUpgrade:
     def _activate(self) -> None:
         """Switch the rules during a secret poll of which the holdout is a trustee, or just as it is counted."""
         self._coop.log(f"the rules change without {self._holdout}")
-        self._pass_change(f"rules_version={NEXT_RULES}")
+        votes.pass_change(self._coop, f"rules_version={NEXT_RULES}", self._voters)
         assert self._holdout.list_alerts() == {"upgrade_needed"}
         poll = votes.propose(self._coop, self._voters, "Across the activation", "--secret")
-        self._start_secret_vote(poll)
+        votes.start_secret_vote(self._coop, poll)
         late = self._upgraders[: self._rng.randrange(3)]
-        self._cast(poll, [member for member in self._members if member not in late])
+        votes.cast_all(self._coop, poll, [member for member in self._members if member not in late])
         self._clock.jump((4 if late else 8) * DAY_MS)
         self._coop.left_behind = self._holdout
         checks.check_groups(self._coop)
         if late:
-            self._cast(poll, late)
+            votes.cast_all(self._coop, poll, late)
             self._clock.jump(4 * DAY_MS)
         votes.check_result(self._coop, poll, self._voters)
 
     def _use_new_rules(self) -> None:
         self._coop.log("a decision of the new kind")
-        self._pass_change("custom_levy=1")
+        votes.pass_change(self._coop, "custom_levy=1", self._voters)
         self._clock.jump(8 * DAY_MS)
-        self._wait_at_voters(lambda member: member.http("/api/v1/policy/fee_bp")["value"] == LEVY_BP, "the levy")
+        votes.wait_at_voters(
+            self._coop, lambda member: member.http("/api/v1/policy/fee_bp")["value"] == LEVY_BP, "the levy"
+        )
         self._clock.jump(2 * DAY_MS)  # Sales are charged the lowest fee of the last day.
         order = trade.sell(self._coop, self._holdout, self._pick_other(self._holdout))
         self._levy_minor = order.quantity * NET_PRICE_MINOR * LEVY_BP // 10_000
@@ -138,7 +138,7 @@ class RollingUpgrade:
         self._switch(self._holdout)
         self._coop.left_behind = None
         checks.check_groups(self._coop)
-        self._wait_at_voters(self._has_levied_holdout, "the fee that the holdout did not know of")
+        votes.wait_at_voters(self._coop, self._has_levied_holdout, "the fee that the holdout did not know of")
         check_records(self._coop)
 
     def _has_levied_holdout(self, site: Machine) -> bool:
@@ -197,46 +197,11 @@ class RollingUpgrade:
         def has_greetings(member: Machine) -> bool:
             return {row for row in greetings if row[1] == member.member_id} <= _list_greetings(member)
 
-        self._wait_at_voters(has_greetings, "the messages of the new kind")
-
-    # Votes
+        votes.wait_at_voters(self._coop, has_greetings, "the messages of the new kind")
 
     @property
     def _voters(self) -> list[Machine]:
         return self._coop.list_voters(self._members)
-
-    def _wait_at_voters(self, condition: Callable[[Machine], object], description: str) -> None:
-        for member in self._voters:
-            self._clock.wait_for(partial(condition, member), f"{description} at {member}")
-
-    def _wait_for_poll(self, poll: Poll) -> None:
-        self._wait_at_voters(lambda member: _has_dates(member, poll), "the poll")
-
-    def _start_secret_vote(self, poll: Poll) -> None:
-        self._wait_for_poll(poll)
-        self._wait_at_voters(lambda member: votes.show(member, poll)["secrecy"]["step"] == "vote", "the poll's key")
-        self._clock.jump(4 * DAY_MS)
-
-    def _cast(self, poll: Poll, voters: Sequence[Machine], choice: str = "") -> None:
-        for member in voters:
-            votes.cast(self._coop, poll, member, choice or self._rng.choice(["yes", "no"]))
-        count = len(poll.ballots)
-        self._wait_at_voters(lambda member: votes.show(member, poll)["tally"]["voters"] == count, "all ballots")
-        poll.spread_ballots(list_names(self._voters))
-
-    def _pass_change(self, change: str) -> None:
-        """Pass a change against one vote, so that it takes effect only after the charter's delay."""
-        poll = votes.propose(self._coop, self._voters, "A change", "--set", change)
-        self._wait_for_poll(poll)
-        self._clock.jump(8 * DAY_MS)
-        self._cast(poll, self._voters[:1], "no")
-        self._cast(poll, self._voters[1:], "yes")
-        self._clock.jump(7 * DAY_MS)
-        votes.check_result(self._coop, poll, self._voters)
-
-
-def _has_dates(member: Machine, poll: Poll) -> bool:
-    return bool((member.http(f"/api/v1/proposals/{poll.proposal_id}") or {}).get("opens_ms"))
 
 
 def _list_greetings(member: Machine) -> set[tuple[bytes, str]]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from coopnode.protocol.durations import DAY_MS
 from tests.e2e.shop_process import count_yes_no
 from tests.system.coop import Coop, list_names
 from tests.system.machine import Machine
@@ -138,3 +139,43 @@ def _has_ballots(member: Machine, poll: Poll) -> bool:
 
 def _has_result(member: Machine, poll: Poll) -> bool:
     return show(member, poll)["state"] in RESULTS
+
+
+# With all nodes running
+
+
+def wait_at_voters(coop: Coop, condition: Callable[[Machine], object], description: str) -> None:
+    for member in coop.list_voters(coop.list_running()):
+        coop.clock.wait_for(partial(condition, member), f"{description} at {member}")
+
+
+def wait_for_dates(coop: Coop, poll: Poll) -> None:
+    path = f"/api/v1/proposals/{poll.proposal_id}"
+    wait_at_voters(coop, lambda member: (member.http(path) or {}).get("opens_ms"), "the poll")
+
+
+def start_secret_vote(coop: Coop, poll: Poll) -> None:
+    wait_for_dates(coop, poll)
+    wait_at_voters(coop, lambda member: show(member, poll)["secrecy"]["step"] == "vote", "the poll's key")
+    coop.clock.jump(4 * DAY_MS)
+
+
+def cast_all(coop: Coop, poll: Poll, voters: Sequence[Machine], choice: str = "") -> None:
+    """Cast this choice or random ones, and wait until every node has the ballots."""
+    for member in voters:
+        cast(coop, poll, member, choice or coop.rng.choice(["yes", "no"]))
+    count = len(poll.ballots)
+    wait_at_voters(coop, lambda member: show(member, poll)["tally"]["voters"] == count, "all ballots")
+    poll.spread_ballots(list_names(coop.list_voters(coop.list_running())))
+
+
+def pass_change(coop: Coop, change: str, proposers: Sequence[Machine]) -> None:
+    """Pass a change against one vote, so that it takes effect only after the charter's delay."""
+    voters = coop.list_voters(coop.list_running())
+    poll = propose(coop, proposers, "A change", "--set", change)
+    wait_for_dates(coop, poll)
+    coop.clock.jump(8 * DAY_MS)
+    cast_all(coop, poll, voters[:1], "no")
+    cast_all(coop, poll, voters[1:], "yes")
+    coop.clock.jump(7 * DAY_MS)
+    check_result(coop, poll, voters)
