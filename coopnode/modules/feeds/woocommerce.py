@@ -48,7 +48,9 @@ PAGE_SIZE = 100
 """Results per page; the API's maximum."""
 MAX_ATTRIBUTES = 50
 SALE_META_KEY = "_coopnode_sale"
-"""The product metadata key that stores the last sale applied to its stock."""
+"""The product metadata key that stores the latest sales applied to its stock."""
+MAX_REMEMBERED_SALES = 100
+"""Other sales of a product can overtake one that waits for its retry."""
 _BACKORDERS = {"no": "0", "notify": "notify", "yes": "1"}
 _COLUMNS = tuple(f"attribute {number} name" for number in range(1, MAX_ATTRIBUTES + 1))
 
@@ -91,7 +93,7 @@ class WooCommerceConnector:
         """Adjust a product's stock and return the new quantity, or "" if it is not tracked.
 
         `idempotency_key` is saved with the change, so that a retry does not apply it twice. Uses WooCommerce's
-        undocumented `inventory_delta` parameter where it is supported.
+        undocumented `inventory_delta` parameter, which its REST API has had since the first version.
         """
         product, _, variation = remote_id.partition("/")
         path = f"products/{product}/variations/{variation}" if variation else f"products/{product}"
@@ -102,15 +104,12 @@ class WooCommerceConnector:
         if not data.get("manage_stock") or data.get("stock_quantity") is None:
             return ""
         previous = Decimal(str(data["stock_quantity"]))
-        if any(
-            item.get("key") == SALE_META_KEY and item.get("value") == idempotency_key
-            for item in data.get("meta_data") or ()
-        ):
-            return _format_quantity(previous)  # already applied; the response was lost
-        metadata = {"meta_data": [{"key": SALE_META_KEY, "value": idempotency_key}]}
+        applied = _list_applied_sales(data)
+        if idempotency_key in applied:
+            return _format_quantity(previous)  # The response was lost.
+        applied = [*applied, idempotency_key][-MAX_REMEMBERED_SALES:]
+        metadata = {"meta_data": [{"key": SALE_META_KEY, "value": " ".join(applied)}]}
         quantity = yield from self._update_product(path, {"inventory_delta": change, **metadata})
-        if quantity == previous:  # this shop does not support `inventory_delta`
-            quantity = yield from self._update_product(path, {"stock_quantity": float(previous + change)})
         if quantity != previous + change:
             yield ProductBatch(note=Message("The stock was changed in the shop at the same time."))
         return _format_quantity(quantity)
@@ -276,6 +275,11 @@ def _parse_list(response: FeedResponse) -> list[Json]:
     if not isinstance(data, list) or not all(isinstance(item, dict) and "id" in item for item in data):
         raise FeedSourceError("The shop did not return the expected data. Check its URL.")
     return data
+
+
+def _list_applied_sales(product: dict[str, Any]) -> list[str]:
+    values = {item.get("key"): item.get("value") for item in product.get("meta_data") or ()}
+    return str(values.get(SALE_META_KEY) or "").split()
 
 
 def _format_quantity(number: Decimal) -> str:

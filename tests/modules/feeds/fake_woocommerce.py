@@ -80,7 +80,6 @@ class FakeWooCommerce:
     exposes_settings: bool = True
     has_variations_endpoint: bool = True
     """Whether all variations can be listed in one request (WooCommerce 10.3 and later)."""
-    supports_delta: bool = True
     settings: dict[str, str] = field(default_factory=dict)
     """Tax settings. Taxes are disabled by default."""
     taxes: list[Json] = field(default_factory=list)
@@ -184,9 +183,7 @@ class FakeWooCommerce:
     def _put(self, record: Json, fields: Json) -> None:
         record["stock_quantity"] -= self.concurrent_sales
         self.concurrent_sales = 0
-        delta = fields.pop("inventory_delta", 0)
-        if self.supports_delta:
-            record["stock_quantity"] += delta
+        record["stock_quantity"] += fields.pop("inventory_delta", 0)
         self.update_product(record, **fields)
 
     def _list_records(self, request: web.Request, path: str) -> web.Response:

@@ -177,17 +177,29 @@ async def test_lost_response_counts_twice_without_idempotency_key(
         assert shop.variations[1][0]["stock_quantity"] == 1
 
 
-@pytest.mark.parametrize("takes_differences", [True, False])
-async def test_concurrent_sale_in_shop_is_not_lost(
-    member: FeedHarness, shop: FakeWooCommerce, *, takes_differences: bool
+@pytest.mark.parametrize(("sold_meanwhile", "left"), [(1, "1"), (-1, "3")])
+async def test_concurrent_change_in_shop_is_not_lost(
+    member: FeedHarness, shop: FakeWooCommerce, sold_meanwhile: int, left: str
 ) -> None:
-    shop.supports_delta = takes_differences
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")
-        shop.concurrent_sales = 1 if takes_differences else 0
-        assert await member.sell("HOOD-B", 1) == ("1" if takes_differences else "2")
-        assert ("at the same time" in str(member.last_sale("HOOD-B").last_error)) is takes_differences
+        shop.concurrent_sales = sold_meanwhile
+        assert await member.sell("HOOD-B", 1) == left
+        assert "at the same time" in str(member.last_sale("HOOD-B").last_error)
+
+
+async def test_retry_after_another_sale_counts_once(
+    member: FeedHarness, shop: FakeWooCommerce, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    keys = iter("aba")
+    monkeypatch.setattr("coopnode.modules.feeds.writeback.service.get_idempotency_key", lambda _: next(keys))
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        await member.run_feed("shop")
+        for _ in range(3):
+            await member.sell("HOOD-B", 1)
+        assert shop.variations[1][0]["stock_quantity"] == 1
 
 
 async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: FakeWooCommerce) -> None:
