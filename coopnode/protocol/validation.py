@@ -6,7 +6,7 @@ Validators never fill in defaults; optional fields must be declared. See protoco
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -215,3 +215,15 @@ def tuple_of(*checks: tuple[str, FieldValidator]) -> FieldValidator:
         check_row(value, checks)
 
     return check
+
+
+def get_if_valid(value: Mapping[str, Any], name: str, validator: FieldValidator, default: Any) -> Any:
+    """Return a field, or *default* if it is absent or invalid.
+
+    For fields that earlier releases ignore: rejecting the record would make nodes disagree on whether it counts.
+    """
+    try:
+        check_fields(dict(value), {name: validator}, allow_extra=True)
+    except ProtocolError:
+        return default
+    return value[name]

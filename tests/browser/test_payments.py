@@ -183,7 +183,7 @@ async def test_treasurer_collects_a_statement_by_direct_debit(
     mill, hardware, _ = network.nodes
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {mill.node.context.member_id: [(0, 2**50)]})
     owed = {(shop.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250) for shop in network.nodes}
-    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), (), {}))
+    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), ()))
     await log_in_seller(page, mill)
     await page.goto(f"{mill.url}/admin/treasury/statement")
     await page.get_by_role("link", name="Direct debit").click()
@@ -226,7 +226,7 @@ async def test_treasurer_invoices_a_fee(page: Page, network: ShopNetwork, monkey
     mill, hardware, _ = network.nodes
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {mill.node.context.member_id: [(0, 2**50)]})
     owed = {(hardware.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250)}
-    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), (), {}))
+    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), ()))
     await mill.perform(rpc(SetTreasuryAccount), account={"name": "Co-op", "iban": IBAN, "bic": ""})
     await log_in_seller(page, mill)
     await page.goto(f"{mill.url}/admin/treasury/statement")

@@ -13,7 +13,7 @@ from coopnode.protocol.treasury.sales_reports import (
     add_carried_fees,
     compare_accounts,
 )
-from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.protocol.treasury.statements import MemberStatement, StatementRun, match_reports, sum_trade
 
 
 def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
@@ -39,3 +39,13 @@ def book_fees(accounts: MemberAccounts) -> dict[tuple[bytes, str], MemberStateme
     """Return the members' fees as the co-op's books have them."""
     totals = reconcile_accounts(accounts).totals
     return {key: MemberStatement(fee_minor=row.fee_minor) for key, row in totals.items() if row.fee_minor}
+
+
+def book_trade(
+    accounts: MemberAccounts, booked: dict[tuple[bytes, str], MemberStatement], first: int = 0
+) -> StatementRun:
+    """Add the agreed trade to the *booked* statements, as the co-op's ledger does."""
+    lines, discrepancies = match_reports(accounts, first)
+    for (member_id, _month, currency), minor in sum_trade(lines).items():
+        booked.setdefault((member_id, currency), MemberStatement()).trade_minor += minor
+    return StatementRun(booked, tuple(lines), tuple(discrepancies))

@@ -108,6 +108,12 @@ def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: Tr
     assert [row["balance"]["minor"] for row in statements] == [1_000, -1_000]
 
 
+def test_statement_lists_items_that_cancel_out(year: TradingYear) -> None:
+    year.env.send_event("anna", sell_for_cash(year.env, items=PANS), "receive_return", lines=[[0, 10]])
+    (statement,) = year.run("anna", GetStatement, period="2027-12")["statements"]
+    assert sorted(item["amount"]["minor"] for item in statement["sections"][0]["items"]) == [-595, 595]
+
+
 def check_figures(year: TradingYear) -> None:
     """Three sales and an advance of 100.00 each bear a fee of 23.80, of which 3.80 is tax."""
     old, new = (year.get_tables("anna", period) for period in ("2027", "2028"))
@@ -236,6 +242,8 @@ def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year
     assert clawbacks.total() in (200, 201)
     (statement,) = year.run("anna", GetStatement, period="2028-01")["statements"]
     assert [section["kind"] for section in statement["sections"]] == ["fees", "clawback"]
+    (summary,) = year.run("bert", GetStatement, period="2028-01")["currencies"]
+    assert (summary["coop_fees"]["minor"], summary["clawbacks"]["minor"]) == (-297, clawbacks.total())
     year.issue_bills("cara", "2028-01")
     set_time(year.env, "2028-02-02T09:00Z")
     year.run(COOP, CloseBooks, period="2028-01", incomplete=True)

@@ -221,11 +221,18 @@ def apply_proof(
     seller_fees = replace(seller_entry.group_buy_fees, sold_minor=shares_minor)
     buyer_fees = replace(proven_purchases.group_buy_fees, sold_minor=buyer_entry.group_buy_fees.sold_minor)
     return (
-        replace(seller_entry, sold=sold, billed_sales=billed, group_buy_fees=seller_fees),
+        replace(
+            seller_entry,
+            sold=sold,
+            billed_sales=billed,
+            collected_sales=proven_sales.collected_sales,
+            group_buy_fees=seller_fees,
+        ),
         replace(
             buyer_entry,
             bought=proven_purchases.bought,
             billed_purchases=billed,
+            collected_purchases=proven_purchases.collected_purchases,
             group_buy_fees=buyer_fees,
             guest_purchases=proven_purchases.guest_purchases,
         ),

@@ -44,6 +44,7 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "group_buy_fees": _GROUP_BUY_FEES,
     "guest_purchases": _AMOUNT,
 }
+_COLLECTED_FIELDS = ("collected_sales", "collected_purchases")
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -120,10 +121,13 @@ class AccountEntry:
 
     guest_purchases: int = 0
     """The part of the net amount of `bought` that guests ordered, in minor units."""
+    collected_sales: BilledAmounts = NOT_BILLED
+    """The part of `billed_sales` that is guests' money, which the counterparty has collected."""
+    collected_purchases: BilledAmounts = NOT_BILLED
 
     def to_value(self) -> dict[str, Any]:
         """Encode these monthly totals as the value of a catalog record."""
-        names = (name for name in FIELDS | OPTIONAL_FIELDS if name != "guest_purchases")
+        names = (name for name in (*FIELDS, *OPTIONAL_FIELDS, *_COLLECTED_FIELDS) if name != "guest_purchases")
         rows = {name: list(astuple(getattr(self, name))) for name in names}
         guests = {"guest_purchases": self.guest_purchases} if self.guest_purchases else {}
         return {name: row for name, row in rows.items() if name in FIELDS or any(row)} | guests
@@ -164,6 +168,7 @@ def parse_account_entry(value: Mapping[str, Any]) -> AccountEntry:
         BilledAmounts(*value.get("billed_purchases", ())),
         GroupBuyFees(*value.get("group_buy_fees", ())),
         value.get("guest_purchases", 0),
+        *(BilledAmounts(*validation.get_if_valid(value, name, _BILLED, ())) for name in _COLLECTED_FIELDS),
     )
 
 
@@ -202,6 +207,8 @@ def build_account_entry(sold: Sequence[RecognizedSale], bought: Sequence[Recogni
             sum(sale.group_buy_fee_minor for sale in bought),
         ),
         sum(sale.net_minor for sale in bought if sale.for_guest),
+        sum_billed_amounts(sale.statement_minor for sale in sold if sale.for_guest),
+        sum_billed_amounts(sale.statement_minor for sale in bought if sale.for_guest),
     )
 
 

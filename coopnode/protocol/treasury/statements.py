@@ -6,9 +6,9 @@ the divided rebates. See protocol/spec/treasury.md.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -31,6 +31,16 @@ class StatementLine(Struct, frozen=True):
     seller: bytes
     buyer: bytes
     billed: sales_reports.BilledAmounts
+    collected: sales_reports.BilledAmounts = sales_reports.NOT_BILLED
+    """The part of `billed` that is no sale to the buyer, but money that they have collected from guests."""
+
+    @property
+    def sold(self) -> sales_reports.BilledAmounts:
+        """The rest of `billed`: goods and commissions."""
+        return sales_reports.BilledAmounts(
+            self.billed.charged_minor - self.collected.charged_minor,
+            self.billed.credited_minor - self.collected.credited_minor,
+        )
 
 
 class StatementDiscrepancy(Struct, frozen=True):
@@ -48,11 +58,8 @@ class StatementDiscrepancy(Struct, frozen=True):
 class MemberStatement:
     """A member's monthly billing statement in one currency. A positive balance is owed to the member."""
 
-    sold_minor: int = 0
-    sales_credits_minor: int = 0
-    """Credits against its sales."""
-    bought_minor: int = 0
-    purchase_credits_minor: int = 0
+    trade_minor: int = 0
+    """What other members owe them through the co-op, less what they owe other members."""
     fee_minor: int = 0
     fee_paid_minor: int = 0
     net_paid_minor: int = 0
@@ -66,14 +73,7 @@ class MemberStatement:
     @property
     def balance_minor(self) -> int:
         """The amount owed to the member: sales less purchases and the co-op's fee, after credits. May be negative."""
-        return (
-            self.sold_minor
-            - self.sales_credits_minor
-            - self.bought_minor
-            + self.purchase_credits_minor
-            - self.fee_minor
-            + self.rebate_minor
-        )
+        return self.trade_minor - self.fee_minor + self.rebate_minor
 
     @property
     def outstanding_minor(self) -> int:
@@ -104,8 +104,6 @@ class StatementRun:
     """By member and currency."""
     lines: tuple[StatementLine, ...]
     discrepancies: tuple[StatementDiscrepancy, ...]
-    coop_fees: Mapping[str, int]
-    """The co-op's fees by currency. Together with all balances they sum to the divided rebates."""
 
     def is_reopened(self, member_id: bytes, currency: str) -> bool:
         """Return whether settling a statement could undo a payment, only because one report of a trade is missing."""
@@ -121,38 +119,22 @@ def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
     return parameters.get_choice_parameter(policy, CENTRAL_BILLING_PARAMETER) == "yes"
 
 
-def build_statements(
-    accounts: Mapping[bytes, Mapping[sales_reports.AccountKey, sales_reports.AccountEntry]],
-    booked: Mapping[tuple[bytes, str], MemberStatement],
-    first: int = 0,
-) -> StatementRun:
-    """Build all members' billing statements for a period that starts with the month *first*.
-
-    *booked* has the fees, rebates and payments from the co-op's books, to which this adds the members' trade with
-    each other. *accounts* covers the period, and the months since the earliest discrepancy before it.
-    """
-    statements = defaultdict(MemberStatement, {key: replace(statement) for key, statement in booked.items()})
-    coop_fees: defaultdict[str, int] = defaultdict(int)
-    lines, discrepancies = _match_reports(accounts, first)
+def sum_trade(lines: Iterable[StatementLine]) -> Counter[tuple[bytes, int, str]]:
+    """Return what lines add to the members' balances, by member ID, month and currency."""
+    amounts = Counter[tuple[bytes, int, str]]()
     for line in lines:
-        seller_statement = statements[line.seller, line.currency]
-        buyer_statement = statements[line.buyer, line.currency]
-        seller_statement.sold_minor += line.billed.charged_minor
-        seller_statement.sales_credits_minor += line.billed.credited_minor
-        buyer_statement.bought_minor += line.billed.charged_minor
-        buyer_statement.purchase_credits_minor += line.billed.credited_minor
-    for (_, currency), statement in booked.items():
-        coop_fees[currency] += statement.fee_minor
-    return StatementRun(dict(sorted(statements.items())), tuple(lines), tuple(discrepancies), dict(coop_fees))
+        amounts[line.seller, line.month, line.currency] += line.billed.net_minor
+        amounts[line.buyer, line.month, line.currency] -= line.billed.net_minor
+    return amounts
 
 
-def _match_reports(
+def match_reports(
     accounts: Mapping[bytes, Mapping[sales_reports.AccountKey, sales_reports.AccountEntry]], first: int
 ) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
     """Return the billed amounts on which each seller and buyer agree, and the discrepancies, from month *first* on.
 
     Credits first cancel the charges that the buyer has not reported. Otherwise a buyer could omit a charge, report its
-    reversal, and be paid by the seller.
+    reversal, and be paid by the seller. So *accounts* must cover the months since the earliest discrepancy.
     """
     lines = []
     discrepancies = []
@@ -168,7 +150,11 @@ def _match_reports(
         if trade[0] < first or trade[2] == trade[3]:
             continue
         if agreed != sales_reports.NOT_BILLED:
-            lines.append(StatementLine(*trade, agreed))
+            limits = agreed, seller_entry.collected_sales, buyer_entry.collected_purchases
+            collected = sales_reports.BilledAmounts(
+                min(limit.charged_minor for limit in limits), min(limit.credited_minor for limit in limits)
+            )
+            lines.append(StatementLine(*trade, agreed, collected))
         if seller_report != buyer_report:
             discrepancies.append(StatementDiscrepancy(*trade, seller_report, buyer_report))
     return lines, discrepancies

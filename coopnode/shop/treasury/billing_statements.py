@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import csv
 import io
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial
@@ -27,7 +27,7 @@ from coopnode.protocol.treasury import statements
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
-from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
@@ -45,9 +45,21 @@ from coopnode.shop.treasury.rpc_schemas import (
     TreasuryBankAccount,
 )
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
-from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
+from coopnode.shop.treasury.totals import AccountingPeriod
 
-STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
+STATEMENT_AMOUNTS = (
+    "sold",
+    "sales_credits",
+    "bought",
+    "purchase_credits",
+    "fee",
+    "balance",
+    "outstanding",
+    "rebates",
+    "clawback",
+    "collected_by_others",
+    "collected_for_others",
+)
 """The amount columns of the CSV export."""
 DUE_DAY = 14
 """A statement is due on this day of the following month."""
@@ -58,12 +70,7 @@ def load_statements(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, books: CoopBooks | None = None
 ) -> StatementRun:
     """Build all members' billing statements for a period. Pass the *books* to read them once for several periods."""
-    coop = context.require_coop()
-    trades = TradeSnapshot(tx, coop).apply_audits()
-    disputed_months = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, period.first))]
-    accounts = trades.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
-    booked = (books or CoopBooks(tx, context)).sum_statements(period)
-    return statements.build_statements(accounts, booked, period.first)
+    return (books or CoopBooks(tx, context)).build_statements(period)
 
 
 def find_unfunded_payouts(context: NodeContext, run: StatementRun) -> dict[tuple[bytes, str], bytes]:
@@ -110,11 +117,17 @@ def build_statement_report(
     run = load_statements(tx, context, period)
     catalog = CatalogReader(tx, context)
     rows = _build_statement_views(context, run, catalog)
+    shown = {row.currency: row for row in rows if row.member == member_id.hex()}
+    is_own = member_id == context.member_id
+    for currency in tx.table(TreasurySaleTable).list_currencies(period.first, period.last) if is_own else ():
+        # Items that cancel out, or that the other side has yet to confirm, leave nothing in the co-op's books.
+        if currency not in shown and any(item[1] for item in _iter_own_items(tx, context, period, currency)):
+            empty = StatementRun({(member_id, currency): MemberStatement()}, (), ())
+            (shown[currency],) = _build_statement_views(context, empty, catalog)
     account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
     month_or_year = period.last if period.first == period.last else period.last // 100
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:
-        is_own = member_id == context.member_id
         number = format_statement_number(month_or_year, member_id, row.currency)
         items = (
             _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
@@ -136,15 +149,8 @@ def build_statement_report(
         is_treasurer=reports.is_treasurer(tx, context),
         member=member_id.hex(),
         member_name=catalog.get_member_name(member_id),
-        statements=[itemize(row) for row in rows if row.member == member_id.hex()],
-        currencies=[
-            CurrencyStatementsView(
-                currency=currency,
-                coop_fees=PriceSchema.from_minor(run.coop_fees.get(currency, 0), currency),
-                members=[row for row in rows if row.currency == currency],
-            )
-            for currency in sorted({row.currency for row in rows})
-        ],
+        statements=[itemize(shown[currency]) for currency in sorted(shown)],
+        currencies=[_sum_currency(rows, currency) for currency in sorted({row.currency for row in rows})],
         discrepancies=list(map(describe, run.discrepancies)),
     )
 
@@ -160,22 +166,52 @@ def export_statements_csv(tx: Transaction, context: NodeContext, period: Account
     return output.getvalue()
 
 
+def _sum_currency(rows: list[MemberStatementView], currency: str) -> CurrencyStatementsView:
+    members = [row for row in rows if row.currency == currency]
+    return CurrencyStatementsView(
+        currency=currency,
+        coop_fees=PriceSchema.from_minor(sum(row.fee.minor for row in members), currency),
+        clawbacks=PriceSchema.from_minor(sum(row.clawback.minor for row in members), currency),
+        members=members,
+    )
+
+
+def _break_down_trade(run: StatementRun) -> defaultdict[tuple[bytes, str], Counter[str]]:
+    """Return the parts of each statement's trade, of which the ledger has only the sum."""
+    parts = defaultdict[tuple[bytes, str], Counter[str]](Counter)
+    for line in run.lines:
+        parts[line.seller, line.currency].update(
+            sold=line.sold.charged_minor,
+            sales_credits=line.sold.credited_minor,
+            collected_by_others=line.collected.net_minor,
+        )
+        parts[line.buyer, line.currency].update(
+            bought=line.sold.charged_minor,
+            purchase_credits=line.sold.credited_minor,
+            collected_for_others=line.collected.net_minor,
+        )
+    return parts
+
+
 def _build_statement_views(
     context: NodeContext, run: StatementRun, catalog: CatalogReader
 ) -> list[MemberStatementView]:
     """Return all billing statements, sorted by currency and member name."""
     awaited = {key: catalog.get_member_name(debtor) for key, debtor in find_unfunded_payouts(context, run).items()}
+    trade = _break_down_trade(run)
     rows = [
         MemberStatementView(
             member=member_id.hex(),
             member_name=catalog.get_member_name(member_id),
             currency=currency,
-            sold=PriceSchema.from_minor(statement.sold_minor, currency),
-            sales_credits=PriceSchema.from_minor(statement.sales_credits_minor, currency),
-            bought=PriceSchema.from_minor(statement.bought_minor, currency),
-            purchase_credits=PriceSchema.from_minor(statement.purchase_credits_minor, currency),
+            sold=PriceSchema.from_minor(trade[member_id, currency]["sold"], currency),
+            sales_credits=PriceSchema.from_minor(trade[member_id, currency]["sales_credits"], currency),
+            bought=PriceSchema.from_minor(trade[member_id, currency]["bought"], currency),
+            purchase_credits=PriceSchema.from_minor(trade[member_id, currency]["purchase_credits"], currency),
+            collected_by_others=PriceSchema.from_minor(trade[member_id, currency]["collected_by_others"], currency),
+            collected_for_others=PriceSchema.from_minor(trade[member_id, currency]["collected_for_others"], currency),
             rebates=PriceSchema.from_minor(statement.rebate_minor, currency),
-            fee=PriceSchema.from_minor(statement.fee_minor, currency),
+            fee=PriceSchema.from_minor(statement.fee_minor - statement.clawback_minor, currency),
             clawback=PriceSchema.from_minor(statement.clawback_minor, currency),
             balance=PriceSchema.from_minor(statement.balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
@@ -210,10 +246,16 @@ def _iter_public_items(run: StatementRun, member_id: bytes, statement: MemberSta
     """Yield another member's totals per trading partner. Their orders are known only to the two sides."""
     for line in run.lines:
         if (line.currency, line.seller) == (statement.currency, member_id):
-            yield "sales", line.billed.net_minor, line.buyer, None, ""
+            yield from _iter_line_items(line, ("sales", "collected"), 1, line.buyer)
         elif (line.currency, line.buyer) == (statement.currency, member_id):
-            yield "purchases", -line.billed.net_minor, line.seller, None, ""
-    yield "fees", statement.clawback.minor - statement.fee.minor, None, None, ""
+            yield from _iter_line_items(line, ("purchases", "collected_for_others"), -1, line.seller)
+    yield "fees", -statement.fee.minor, None, None, ""
+
+
+def _iter_line_items(line: StatementLine, sections: tuple[str, str], sign: int, partner: bytes) -> Iterator[_Item]:
+    for section, amounts in zip(sections, (line.sold, line.collected), strict=True):
+        yield section, sign * amounts.charged_minor, partner, None, ""
+        yield section, -sign * amounts.credited_minor, partner, None, ""
 
 
 def _build_sections(
@@ -224,7 +266,7 @@ def _build_sections(
     rows = list(items)
     rows.append(("rebates", statement.rebates.minor, None, None, ""))
     rows.append(("clawback", -statement.clawback.minor, None, None, ""))
-    itemized_minor = sum(row[1] for row in rows if row[0] in ("fees", "clawback"))
+    itemized_minor = sum(row[1] for row in rows if row[0] == "fees")
     rows.append(("other_fees", -statement.fee.minor - itemized_minor, None, None, ""))
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []

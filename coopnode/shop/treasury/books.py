@@ -21,7 +21,14 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.statements import MemberStatement, build_statements
+from coopnode.protocol.treasury.statements import (
+    MemberStatement,
+    StatementDiscrepancy,
+    StatementLine,
+    StatementRun,
+    match_reports,
+    sum_trade,
+)
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import DateRange, get_month_end
@@ -73,26 +80,37 @@ class CoopBooks(JournalBooks):
 
     def list_all_entries(self) -> list[LedgerEntry]:
         """Return `entries` with the trade, so that a member's accounts equal their statements. Reads every report."""
-        rows = (*self.journal.accruals.items(), *((b"", row) for row in self._list_open_trade()))
-        trade = (self._apply_closings(record_id, self._build_trade(row)) for record_id, row in rows)
-        return _sort_entries((*self.entries, *trade))
+        lines, _discrepancies = self._match_reports(_ALL_MONTHS)
+        return _sort_entries((*self.entries, *self._iter_trade(_ALL_MONTHS, lines)))
 
     @cached_property
     def uninvoiced(self) -> list[FeeAccrual]:
         """Each member's sales in each month, and the part of the fee on them that is not invoiced."""
         return self._list_uninvoiced(_ALL_MONTHS)
 
-    def sum_statements(self, months: AccountingPeriod) -> dict[tuple[bytes, str], MemberStatement]:
-        """Return the postings to each member's accounts for some months' statements, by member ID and currency."""
+    def build_statements(self, months: AccountingPeriod) -> StatementRun:
+        """Return all members' statements for some months. Reads those months' reports."""
+        lines, discrepancies = self._match_reports(months)
+        sums = self.sum_statements(months, self._iter_trade(months, lines))
+        for member_id, _month, currency in sum_trade(lines):  # Lines that cancel out still make a statement.
+            sums.setdefault((member_id, currency), MemberStatement())
+        return StatementRun(dict(sorted(sums.items())), tuple(lines), tuple(discrepancies))
+
+    def sum_statements(
+        self, months: AccountingPeriod, trade: Iterable[LedgerEntry] = ()
+    ) -> dict[tuple[bytes, str], MemberStatement]:
+        """Return the postings of `entries` and *trade* for some months' statements, by member ID and currency."""
         sums = defaultdict[tuple[bytes, str], MemberStatement](MemberStatement)
         accrued = (entry for row in self._list_uninvoiced(months) for entry in self._build_charges(row))
-        for entry in (*self.recorded, *accrued):
+        for entry in (*self.recorded, *accrued, *trade):
             if not (entry.statement_month and months.contains(entry.statement_month)):
                 continue
             statement = sums[bytes.fromhex(entry.order_id), entry.currency]
             if entry.paid_minor:
                 statement.fee_paid_minor -= sum_postings([entry], Account.RECEIVABLE)
                 statement.net_paid_minor -= sum_postings([entry], Account.MEMBERS)
+            elif entry.account is Account.CENTRAL_BILLING:
+                statement.trade_minor -= sum_postings([entry], Account.MEMBERS)
             else:
                 statement.fee_minor += sum_postings([entry], Account.RECEIVABLE)
                 statement.rebate_minor -= sum_postings([entry], Account.MEMBERS)
@@ -111,7 +129,9 @@ class CoopBooks(JournalBooks):
 
     def list_closing_records(self, month: int) -> list[Json]:
         """Return the journal records, in order, that close all months up to one."""
-        accruals = [row for record_id, row in self._iter_accruals() if not record_id] + self._list_open_trade()
+        accruals = [row for record_id, row in self._iter_accruals() if not record_id]
+        lines, _discrepancies = self._match_reports(_ALL_MONTHS)
+        accruals += self._list_open_trade(_ALL_MONTHS, lines)
         last_keys = dict(sorted(self.journal.keys.values()))
         return [
             *({"kind": journal.ACCRUAL, **asdict(accrual)} for accrual in accruals if accrual.month <= month),
@@ -180,16 +200,28 @@ class CoopBooks(JournalBooks):
         keys = sorted(key for key in {*fees, *clawbacks} if months.contains(key[1]))
         return [FeeAccrual(*key, fees[key], sales[key], clawbacks[key]) for key in keys]
 
-    def _list_open_trade(self) -> list[FeeAccrual]:
-        """Return the centrally billed trade that no closing has recorded. Like a statement, it needs both reports."""
+    def _match_reports(self, months: AccountingPeriod) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
+        """Return the trade that both sides have published, so that it is the same on every node, and the rest."""
         trades = TradeSnapshot(self._tx, self._context.require_coop()).apply_audits()
-        amounts = Counter[_FeeKey]()
-        for line in build_statements(trades.get_accounts(self._limit_months(_ALL_MONTHS)), {}).lines:
-            if _CURRENCY.fullmatch(line.currency):
-                amounts[line.seller, line.month, line.currency] += line.billed.net_minor
-                amounts[line.buyer, line.month, line.currency] -= line.billed.net_minor
+        disputed = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, months.first))]
+        since_dispute = AccountingPeriod(min([months.first, *disputed]), months.last)
+        lines, discrepancies = match_reports(trades.get_accounts(self._limit_months(since_dispute)), months.first)
+        return [line for line in lines if _CURRENCY.fullmatch(line.currency)], discrepancies
+
+    def _iter_trade(self, months: AccountingPeriod, lines: list[StatementLine]) -> Iterator[LedgerEntry]:
+        """Yield the entries of some months' centrally billed trade, given those months' lines."""
+        for record_id, accrual in self.journal.accruals.items():
+            if accrual.trade_minor and months.contains(accrual.month):
+                yield self._apply_closings(record_id, self._build_trade(accrual))
+        for accrual in self._list_open_trade(months, lines):
+            yield self._apply_closings(b"", self._build_trade(accrual))
+
+    def _list_open_trade(self, months: AccountingPeriod, lines: list[StatementLine]) -> list[FeeAccrual]:
+        """Return the part of some months' lines that no closing has recorded."""
+        amounts = sum_trade(lines)
         for accrual in self.journal.accruals.values():
-            amounts[accrual.key] -= accrual.trade_minor
+            if months.contains(accrual.month):
+                amounts[accrual.key] -= accrual.trade_minor
         return [FeeAccrual(*key, 0, 0, trade_minor=minor) for key, minor in sorted(amounts.items()) if minor]
 
     def _sum_clawbacks(self, months: AccountingPeriod) -> Counter[_FeeKey]:

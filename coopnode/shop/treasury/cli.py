@@ -101,7 +101,10 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     for summary in response.currencies:
         output.print_line()
         rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
-        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
+        rows.append(("co-op fees", summary.coop_fees.text, ""))
+        if summary.clawbacks.minor:
+            rows.append(("patronage refunds taken back", summary.clawbacks.text, ""))
+        output.print_table(("member", ">balance", ">outstanding"), rows)
         for row in summary.members:
             if row.awaited_member_name:
                 output.print_line(f"The payout to {row.member_name} waits until {row.awaited_member_name} has paid.")
@@ -202,6 +205,11 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
         )
         rows.append((member.member_name, *(amount.text for amount in amounts)))
     output.print_table(columns, rows)
+    for member in totals.members:
+        if member.clawback.minor:
+            output.print_line(
+                f"{member.member_name} is also charged {member.clawback.text} of patronage refunds taken back."
+            )
     for row in totals.approvals:
         output.print_line(f"Approved by vote {row.proposal[:8]}: {row.amount.text}, {row.spent.text} spent.")
     if entries := [

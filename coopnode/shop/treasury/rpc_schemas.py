@@ -75,6 +75,8 @@ class MemberTotalsView(NamedMember):
     guest_purchases: PriceSchema
     """What guests ordered from other members on this member's site. It is not part of `bought`."""
     fee: PriceSchema
+    clawback: PriceSchema
+    """What is taken back of a patronage refund. `fee_paid` and `fee_outstanding` include it."""
     fee_paid: PriceSchema
     fee_outstanding: PriceSchema
     patronage_refund: PriceSchema
@@ -189,10 +191,13 @@ class MemberStatementView(NamedMember):
     sales_credits: PriceSchema
     bought: PriceSchema
     purchase_credits: PriceSchema
+    collected_by_others: PriceSchema
+    """Guests' money that other members hold for this one, less what they have passed on directly."""
+    collected_for_others: PriceSchema
     rebates: PriceSchema
     fee: PriceSchema
     clawback: PriceSchema
-    """The part of `fee` that takes back a patronage refund."""
+    """What is taken back of a patronage refund."""
     balance: PriceSchema
     outstanding: PriceSchema
     awaited_member_name: str
@@ -212,6 +217,7 @@ class CurrencyStatementsView(Struct):
 
     currency: str
     coop_fees: PriceSchema
+    clawbacks: PriceSchema
     members: list[MemberStatementView]
 
 

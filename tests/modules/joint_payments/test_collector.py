@@ -117,6 +117,9 @@ def test_seller_enforces_the_limit_until_the_money_arrives(coop: CollectingCoop)
     publish_all_accounts(coop.env.post)
     (statement,) = coop.run("anna", GetStatement, period="2027-12")["statements"]
     assert {row["kind"]: row["total"]["minor"] for row in statement["sections"]} == {"collected": 4_450, "fees": -298}
+    assert (statement["sold"]["minor"], statement["collected_by_others"]["minor"]) == (0, 4_450)
+    (public,) = coop.run("cara", GetStatement, period="2027-12", member="anna")["statements"]
+    assert [row["kind"] for row in public["sections"]] == ["collected", "fees"]
     assert coop.get_debt("anna") == 4_450
     coop.settle("2027-12")
     assert coop.get_debt("anna") == 0

@@ -21,10 +21,10 @@ from coopnode.protocol.treasury import refunds, sales, sales_reports
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind, RebateDivision
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
-from coopnode.protocol.treasury.statements import MemberStatement, build_statements
+from coopnode.protocol.treasury.statements import MemberStatement
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.order_harness import BUYER, START_MS, OrderHarness, place_collected_order
-from tests.support.reconciliation import book_fees, list_monthly_totals
+from tests.support.reconciliation import book_fees, book_trade, list_monthly_totals
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
 YEAR = to_month(START_MS) // 100
@@ -234,7 +234,7 @@ def test_no_sequence_of_self_dealing_orders_raises_the_net_result(
         booked = book_fees(accounts)
         for member, part_minor in rebate.divide_rebate().items():
             booked.setdefault((member, "EUR"), MemberStatement()).rebate_minor = part_minor
-        statements = build_statements(accounts, booked).statements
+        statements = book_trade(accounts, booked).statements
         shares = [
             allocate(accounts, basis, minor, reserve_bp, year) for year, minor in zip(YEARS, other_minor, strict=True)
         ]

@@ -15,7 +15,7 @@ from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
 from tests.protocol.builders import FAST_SETTINGS
-from tests.support.reconciliation import book_fees
+from tests.support.reconciliation import book_fees, book_trade
 
 ANNA, BERT, CARA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c"))
 NOVEMBER_MS = 1_795_000_000_000
@@ -41,7 +41,11 @@ def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRu
             statement.fee_paid_minor += entry.signed_minor
         else:
             statement.net_paid_minor += entry.signed_minor
-    return statements.build_statements(ledgers, booked, MONTH)
+    return book_trade(ledgers, booked, MONTH)
+
+
+def sum_fees(run: StatementRun, currency: str) -> int:
+    return sum(row.fee_minor for (_, code), row in run.statements.items() if code == currency)
 
 
 def make_journal_entry(
@@ -74,7 +78,7 @@ def test_balances_and_fees_sum_to_zero_despite_false_reports(
             for (_, row_currency), statement in result.statements.items()
             if row_currency == currency
         ]
-        assert sum(balances) + result.coop_fees.get(currency, 0) == 0
+        assert sum(balances) + sum_fees(result, currency) == 0
 
 
 @FAST_SETTINGS
@@ -96,7 +100,7 @@ def test_honest_statements_have_no_discrepancies_and_can_be_settled(sales: list[
     for currency in ("EUR", "CHF"):
         balance_minor = sum(entry.signed_minor for entry in journal_entries if entry.currency == currency)
         paid = journal.sum_paid_fees(journal_entries, currency, 0, journal.MAX_MONTH)
-        assert balance_minor == paid.total() == result.coop_fees.get(currency, 0)
+        assert balance_minor == paid.total() == sum_fees(result, currency)
 
 
 def test_statement_has_agreed_amounts_and_reports_the_remainder() -> None:
@@ -149,12 +153,22 @@ def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
         },
         buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
     }
-    run = statements.build_statements(accounts, {}, 202612)
+    run = book_trade(accounts, {}, 202612)
     assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())
 
 
 @pytest.mark.parametrize(("paid_minor", "expected"), [(-100, True), (100, False), (0, False)])
 def test_missing_report_reopens_only_a_payout_that_it_would_undo(paid_minor: int, expected: bool) -> None:
     missing = StatementDiscrepancy(202701, "EUR", b"seller", b"buyer", BilledAmounts(100, 0), BilledAmounts(0, 0))
-    run = StatementRun({(b"seller", "EUR"): MemberStatement(net_paid_minor=paid_minor)}, (), (missing,), {})
+    run = StatementRun({(b"seller", "EUR"): MemberStatement(net_paid_minor=paid_minor)}, (), (missing,))
     assert run.is_reopened(b"seller", "EUR") is expected
+
+
+def test_collected_money_is_no_sale_as_far_as_both_report_it() -> None:
+    collected = RecognizedSale(b"c" * 32, ANNA, BERT, True, NOVEMBER_MS, "EUR", 250, 5, 300)
+    ledgers = make_ledgers(make_sale(1, ANNA, BERT, 1_000), collected)
+    ((key, entry),) = ledgers[BERT].items()
+    for changes, expected in (({}, (1_000, 300)), ({"collected_purchases": "invalid"}, (1_300, 0))):
+        ledgers[BERT][key] = sales_reports.parse_account_entry(entry.to_value() | changes)
+        (line,) = run_billing(ledgers).lines
+        assert (line.sold.net_minor, line.collected.net_minor) == expected

@@ -154,13 +154,13 @@ async def test_treasurer_views_and_settles_a_statement(
     line = StatementLine(202612, "EUR", me, other, BilledAmounts(10_000, 500))
     discrepancy = StatementDiscrepancy(202612, "EUR", other, me, BilledAmounts(700), BilledAmounts())
     statements = {
-        (me, "EUR"): MemberStatement(10_000, 500, fee_minor=200),
-        (other, "EUR"): MemberStatement(0, 0, 10_000, 500),
+        (me, "EUR"): MemberStatement(9_500, fee_minor=200),
+        (other, "EUR"): MemberStatement(-9_500),
     }
     monkeypatch.setattr(
         treasury_statements,
         "load_statements",
-        lambda *_: StatementRun(statements, (line,), (discrepancy,), {"EUR": 200}),
+        lambda *_: StatementRun(statements, (line,), (discrepancy,)),
     )
     assert (await member.post_form("/admin/treasury/account", name="Co-op", iban="DE02")).status == 400
     await member.post_form("/admin/treasury/account", name="Co-op", iban="DE02120300000000202051")

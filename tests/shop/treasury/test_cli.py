@@ -65,12 +65,10 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, tmp_path: Path, mo
     line = StatementLine(202612, "EUR", other, me, BilledAmounts(10_000))
     mismatch = StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts())
     by_member = {
-        (me, "EUR"): MemberStatement(bought_minor=10_000, fee_minor=200),
+        (me, "EUR"): MemberStatement(-10_000, fee_minor=200),
         (other, "EUR"): MemberStatement(10_000),
     }
-    monkeypatch.setattr(
-        billing_statements, "load_statements", lambda *_: StatementRun(by_member, (line,), (mismatch,), {"EUR": 200})
-    )
+    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(by_member, (line,), (mismatch,)))
     output = member.invoke("treasury", "statement", "2026-12").stdout
     for text in (
         "Statement for Mill, 2026-12",

@@ -60,6 +60,11 @@ class TreasurySaleTable(FeatureTable):
         """Return (thread ID, sale) for all sales and purchases in an inclusive range of months."""
         return self._select_where("month BETWEEN ? AND ? AND currency = ?", first_month, last_month, currency)
 
+    def list_currencies(self, first_month: int, last_month: int) -> list[str]:
+        """Return the currencies of the sales and purchases in an inclusive range of months."""
+        sql = "SELECT DISTINCT currency FROM treasury_sales WHERE month BETWEEN ? AND ? ORDER BY currency"
+        return [currency for (currency,) in self._execute(sql, (first_month, last_month))]
+
     def delete_coop_data(self) -> None:
         """Delete all sales, because this node leaves the co-op to which they were reported."""
         self._execute("DELETE FROM treasury_sales")
