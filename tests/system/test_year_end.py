@@ -27,6 +27,7 @@ from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state.hooks import node_started
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, SalesTotal
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
 from coopnode.shop.treasury.reports import compute_clawbacks, compute_refunds
@@ -35,6 +36,7 @@ from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
 from tests.modules.trade_accounts.trade_environment import set_terms, ship_orders
 from tests.shop.treasury.departures import leave
+from tests.shop.treasury.raw_records import publish_rows
 from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.message_recovery import back_up, restore
 from tests.system.trading_year import COOP, TradingYear
@@ -253,6 +255,27 @@ def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year
     assert year.ask_hledger("anna", "2028")["Income:Patronage refunds"] == figures["refunds"]
     year.run("cara", ReverseJournalEntry, entry=fee, reason="Returned by the bank")
     assert context.database.read(compute_clawbacks, context, 2027, "EUR") == clawbacks
+
+
+def test_year_that_release_0_3_has_divided_keeps_its_refunds(year: TradingYear) -> None:
+    net = year.env.net
+    context = net["bert"].context
+    set_policy(net, "refund_basis", "sales")
+    set_policy(net, "reserve_bp", 0)
+    sell_for_cash(year.env, items=PANS)
+    shares = AccountEntry(SalesTotal(2_000, 0, 1), group_buy_fees=GroupBuyFees(119))
+    publish_rows(net, "anna", ("account", AccountKey(202712, "EUR", context.member_id).to_key(), shares.to_value()))
+    year.issue_bills("cara", "2027-12")
+    year.record("fee", "7.14", member="anna")
+    typo = year.record("expense", "3", name="Printer", allow_excess=True)
+    set_time(year.env, "2028-01-20T09:00Z")
+    dated = {"at_ms": context.env.now_ms()}
+    reversal = {"kind": "reversal", "reverses": bytes.fromhex(typo), "description": "Typo"}
+    publish_rows(net, "cara", ("journal", b"reversal", dated | reversal))
+    assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [500 + 100]
+    refund = {"kind": "patronage_refund", "amount_minor": 595, "currency": "EUR", "month": 202712}
+    publish_rows(net, "cara", ("journal", b"refund", dated | refund | {"member": net["anna"].member_id}))
+    assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [595]
 
 
 def test_fee_invoice_that_is_replaced_moves_no_input_tax(year: TradingYear) -> None:

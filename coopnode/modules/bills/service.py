@@ -122,7 +122,7 @@ def record_payment(mailbox: MessageBox, key: BillKey, amount_minor: int, at_ms: 
     require_treasurer(tx, context)
     if amount_minor < 0:
         values: list[dict[str, Any]] = [
-            {"kind": journal.REVERSAL, "reverses": entry.entry_id, "description": source}
+            {"kind": journal.REVERSAL, "reverses": entry.entry_id, "description": source, "backdated": False}
             for entry in reports.load_journal(tx, context).valid_entries
             if (entry.record.get("description"), entry.member_id, entry.month) == (source, key.debtor, key.month)
         ]

@@ -87,10 +87,10 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "month": validation.integer(200001, 999912),  # the month that a fee, refund or settlement is for
     "poll": validation.binary(32),  # the poll that approved the spending
     "description": validation.text(1, 500),
-    "tax_minor": validation.integer(0, MAX_PRICE_MINOR),
     "url": validation.text(1, 500),  # a sponsor's website
     "until_ms": validation.integer(0, 2**53),  # how long the sponsor is displayed
 }
+_TAX = validation.integer(0, MAX_PRICE_MINOR)
 ISSUER = "issuer"
 INVOICE = "invoice"
 ISSUER_FIELDS = (
@@ -142,7 +142,7 @@ class JournalReversal(Struct, frozen=True):
     at_ms: int
     reason: str
     is_backdated: bool = False
-    """Whether it belongs to its entry's year even if that has ended."""
+    """Whether it belongs to its entry's year even if that has ended, as all did in release 0.3."""
 
 
 class RebateDivision(Struct, frozen=True):
@@ -205,7 +205,9 @@ class JournalEntry(Struct, frozen=True):
     @property
     def tax_minor(self) -> int:
         """The tax that the amount includes."""
-        return min(int(self.record.get("tax_minor", 0)), self.amount_minor) if self.kind in TAXABLE_KINDS else 0
+        if self.kind not in TAXABLE_KINDS:
+            return 0
+        return min(int(validation.get_if_valid(self.record, "tax_minor", _TAX, 0)), self.amount_minor)
 
     @property
     def is_tax_payment(self) -> bool:
@@ -307,7 +309,9 @@ def build_journal(
         if value["kind"] == REVERSAL:
             reversals.setdefault(
                 value["reverses"],
-                JournalReversal(entry_id, treasurer_id, at_ms, value["description"], value.get("backdated") is True),
+                JournalReversal(
+                    entry_id, treasurer_id, at_ms, value["description"], value.get("backdated") is not False
+                ),
             )
         elif value["kind"] == REBATE_BASIS:
             division = divisions.setdefault(value["rebate"], RebateDivision(treasurer_id, at_ms, {}, entry_id))

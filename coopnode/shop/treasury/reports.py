@@ -54,6 +54,16 @@ def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPerio
     return was_member and state.is_vouched_for(member_id)
 
 
+def _load_refund_policy(tx: Transaction, coop: LocalCoopView, at_ms: int) -> dict[str, parameters.PolicyValue]:
+    """Return the policy with the parameters of patronage refunds as they were at a time."""
+    policy = dict(coop.state.policy)
+    for name in ("refund_basis", "reserve_bp"):
+        history = parameter_history.get_parameter_history(tx, coop, name, at_ms)
+        if history[-1].since_ms > at_ms >= history[0].since_ms:
+            policy[name] = [change.value for change in history if change.since_ms <= at_ms][-1]
+    return policy
+
+
 def compute_refunds(
     tx: Transaction,
     context: NodeContext,
@@ -72,13 +82,9 @@ def compute_refunds(
     loaded = load_journal(tx, context)
     entries = loaded.valid_entries
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
-    policy = dict(coop.state.policy)
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
-    if first := next((row for row in paid if period.contains(row.accounting_month)), None):
-        for name in ("refund_basis", "reserve_bp"):
-            history = parameter_history.get_parameter_history(tx, coop, name, first.at_ms)
-            if history[-1].since_ms > first.at_ms >= history[0].since_ms:
-                policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
+    first = next((row for row in paid if period.contains(row.accounting_month)), None)
+    policy = _load_refund_policy(tx, coop, first.at_ms) if first else coop.state.policy
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
     trades = TradeSnapshot(tx, coop).add_unpublished_sales(context).apply_audits()
@@ -94,7 +100,9 @@ def compute_refunds(
         for (member_id, code), totals in totals_by_member.items()
         if code == currency
     }
-    if basis == "equal":
+    # Only release 0.3 records no day. A surplus that it has begun to pay out is not divided anew under later rules.
+    keeps_old_rules = first is not None and "day" not in first.record
+    if basis == "equal" and not keeps_old_rules:
         traders = {member_id for member_id, _currency in totals_by_member}
         members = {key for key in members if _has_equal_share(coop.state, key, period, has_traded=key in traders)}
     if first:  # Joining or leaving later must not distribute the same surplus again.
@@ -103,24 +111,17 @@ def compute_refunds(
     books = JournalBooks(loaded, bytes.hex)  # Sums need no names.
     other_minor = books.sum_other_result(DateRange.from_months(period.first, period.last), currency)
     accounts = trades.get_accounts(AccountingPeriod(period.first, last_month))
-    net_shares = books.compute_net_shares(year, currency)
+    net_shares = {} if keeps_old_rules else books.compute_net_shares(year, currency)
     other_minor += sum(
         int(net_shares.get(payer, 1) * fees_paid[payer]) for payer in fees_paid.keys() - accounts.keys() - members
     )
-    return refunds.allocate_surplus(
-        refunds.compute_patronage(
-            trades.get_accounts(AccountingPeriod(period.first - 100, last_month)),
-            year,
-            currency,
-            unpaid,
-            net_shares,
-            uncovered=refunds.sum_uncovered_fees(trades.iter_carried_totals(last_month), year, currency),
-        ),
-        other_minor,
-        members,
-        basis,
-        parameters.get_int_parameter(policy, "reserve_bp"),
-    )
+    uncovered = Counter[bytes]()
+    if not keeps_old_rules:
+        accounts = trades.get_accounts(AccountingPeriod(period.first - 100, last_month))
+        uncovered = refunds.sum_uncovered_fees(trades.iter_carried_totals(last_month), year, currency)
+    patronage = refunds.compute_patronage(accounts, year, currency, unpaid, net_shares, uncovered=uncovered)
+    reserve_bp = parameters.get_int_parameter(policy, "reserve_bp")
+    return refunds.allocate_surplus(patronage, other_minor, members, basis, reserve_bp)
 
 
 def list_paid_refunds(tx: Transaction, context: NodeContext) -> dict[tuple[int, str], list[journal.JournalEntry]]:

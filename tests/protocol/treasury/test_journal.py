@@ -98,3 +98,8 @@ def test_new_country_does_not_apply_to_the_past() -> None:
     ]
     built = journal.build_journal(rows, {b"t": [(0, 9)]})
     assert list(map(built.get_country, (1, 3, 4))) == ["", "DE", "AT"]
+
+
+@pytest.mark.parametrize("tax", [-1, "19", 10**16])
+def test_entry_with_an_invalid_tax_counts_as_in_release_0_3(tax: object) -> None:
+    assert make_journal_entry("expense", tax_minor=tax).tax_minor == 0
