@@ -31,7 +31,14 @@ from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, G
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import WriteOffOrder
 from coopnode.shop.treasury.reports import compute_clawbacks, compute_refunds
-from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry, ReverseJournalEntry
+from coopnode.shop.treasury.rpc_schemas import (
+    ExportJournal,
+    GetStatement,
+    GetTreasuryReport,
+    MarkStatementPaid,
+    RecordJournalEntry,
+    ReverseJournalEntry,
+)
 from tests.modules.bills import billing_coop
 from tests.modules.books.bookkeeping import BERLIN, complete, sell_for_cash, set_time
 from tests.modules.trade_accounts.trade_environment import set_terms, ship_orders
@@ -134,6 +141,11 @@ def check_figures(year: TradingYear) -> None:
     assert year.export(COOP, "2028", "journal").count("anna,assets:treasury") == 1
     assert year.get_tables("bert", ALWAYS)["pending_input_tax"] == []
     assert "Assets:Treasury  80.00 EUR" in year.export(COOP, "2028").split("\n\n")[1]
+    assert year.run("bert", ExportJournal, period="2028")["text"] == year.export(COOP, "2028")
+    for period, change_minor in (("2027", 8_000), ("2028", 2_700 - 8_000)):
+        rows = year.run("bert", GetTreasuryReport, period=period)["currencies"][0]["entries"]
+        amounts = (row["amount"]["minor"] * (1 if row["is_income"] else -1) for row in rows if not row["is_void"])
+        assert sum(amounts) == change_minor
     assert "FF-1,,Far Foods" in year.export("bert", "2027", "purchases")
     assert year.ask_hledger("bert", "2028", "payee:Valley")["Assets:Cash and bank"] == 2_000
     names = ("fees", "contributions", "result", "tax", "held", "balance")

@@ -87,12 +87,23 @@ def _list_figures(books: CoopBooks, year: DateRange, currency: str) -> list[Annu
         ("refunds", Message("Patronage refunds paid"), -sum_postings(booked, Account.PATRONAGE_EXPENSE)),
         ("result", Message("Result of the year"), -sum_postings(booked, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)),
     )
+    held_minor = -sum_postings(until_end, Account.MEMBERS)
+    tax_minor = -sum_postings(until_end, *TAX_ACCOUNTS)
+    overpaid_minor = -sum_postings(until_end, Account.RECEIVABLE)
     funds = (
         ("capital", Message("Share capital"), -sum_postings(until_end, Account.CAPITAL)),
-        ("held", Message("Held for members"), -sum_postings(until_end, Account.MEMBERS)),
-        ("tax", Message("Tax payable"), -sum_postings(until_end, *TAX_ACCOUNTS)),
+        (
+            "held",
+            Message("Held for members") if held_minor >= 0 else Message("Less amounts owed by members"),
+            held_minor,
+        ),
+        ("tax", Message("Tax payable") if tax_minor >= 0 else Message("Less tax to claim back"), tax_minor),
         ("reserves", Message("Reserves"), -sum_postings(until_end, *INCOME_ACCOUNTS, *EXPENSE_ACCOUNTS)),
-        ("unpaid_fees", Message("Less fees not yet received"), -sum_postings(until_end, Account.RECEIVABLE)),
+        (
+            "unpaid_fees",
+            Message("Less fees not yet received") if overpaid_minor <= 0 else Message("Fees to pay back"),
+            overpaid_minor,
+        ),
         ("balance", Message("Closing balance"), sum_postings(until_end, Account.TREASURY)),
     )
     sections = (

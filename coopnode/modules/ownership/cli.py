@@ -89,7 +89,10 @@ def _print_report(report: schemas.AnnualReport) -> None:
         for heading, section in groupby(figures, lambda row: str(row.heading)):
             output.print_line()
             output.print_table((heading, ">amount"), ((str(row.label), row.amount.text) for row in section))
-        if (due := report.refunds_due[currency]).minor:
+        due = report.refunds_due[currency]
+        if due.minor and not report.has_ended:
+            output.print_line(f"Estimated patronage refunds, payable after the end of the year: {due.text}")
+        elif due.minor:
             output.print_line(f"Patronage refunds for this year that are still due today: {due.text}")
 
 

@@ -191,7 +191,7 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
         output.print_line(
             f"{reporting} of {member_count} members report node costs of {totals.node_costs.total.text} per month."
         )
-    columns = ("member", ">sold", ">bought", ">guests bought", ">fee", ">paid", ">outstanding", ">patronage refund")
+    columns = ("member", ">sold", ">bought", ">guests bought", ">fee", ">paid", ">outstanding")
     rows = []
     for member in totals.members:
         amounts = (
@@ -201,10 +201,11 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
             member.fee,
             member.fee_paid,
             member.fee_outstanding,
-            member.patronage_refund,
+            PriceSchema.from_minor(member.patronage_refund.minor + member.patronage_refund_paid.minor, totals.currency),
+            member.patronage_refund_paid,
         )
         rows.append((member.member_name, *(amount.text for amount in amounts)))
-    output.print_table(columns, rows)
+    output.print_table((*columns, ">patronage refund", ">refund paid"), rows)
     for member in totals.members:
         if member.clawback.minor:
             output.print_line(
@@ -212,13 +213,19 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
             )
     for row in totals.approvals:
         output.print_line(f"Approved by vote {row.proposal[:8]}: {row.amount.text}, {row.spent.text} spent.")
-    if entries := [
-        (row.id, row.kind, row.payee, row.amount.text, f"reversed by {row.reversal.id}" if row.reversal else "")
-        for row in totals.entries
-    ]:
+    if entries := list(map(_format_entry, totals.entries)):
         output.print_table(("entry", "kind", "payer or payee", ">amount", "note"), entries)
     for entry in totals.excess_entries:
         output.print_line(f"Exceeds what was approved or is due: {entry.amount.text} to {entry.payee} ({entry.id})")
+
+
+def _format_entry(entry: rpc_schemas.JournalEntryView) -> tuple[str, ...]:
+    if entry.reverses:
+        return entry.id, entry.kind, entry.payee, f"-{entry.amount.text}", f"reverses {entry.reverses}"
+    note = ""
+    if entry.reversal:
+        note = f"reversed by {entry.reversal.id}{'' if entry.is_void else ' in a later period'}"
+    return entry.id, entry.kind, entry.payee, entry.amount.text, note
 
 
 def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:

@@ -263,10 +263,11 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
     period = parse_period(request.period, context.env.now_ms())
     days = DateRange.from_months(period.first, period.last)
-    export = exports.LedgerExport(
-        days.select(CoopBooks(tx, context).list_all_entries()), days, load_mapping(tx, is_coop=True)
-    )
-    return TreasuryExport(exports.write_cash_book(export) if request.format == "csv" else exports.write_hledger(export))
+    entries = CoopBooks(tx, context).list_all_entries()
+    export = exports.LedgerExport(days.select(entries), days, load_mapping(tx, is_coop=True))
+    if request.format == "csv":
+        return TreasuryExport(exports.write_cash_book(export))
+    return TreasuryExport(exports.write_hledger(export, (entry for entry in entries if entry.day < days.first)))
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:

@@ -64,6 +64,10 @@ class JournalEntryView(Struct):
     description: str
     proposal: str | None
     reversal: ReversalView | None
+    is_void: bool = False
+    """Whether its reversal is booked in the same period."""
+    reverses: str = ""
+    """The ID of an earlier period's entry, if this row is its reversal."""
 
 
 class MemberTotalsView(NamedMember):

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from functools import partial
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
@@ -80,9 +80,6 @@ class TreasuryReport:
         booked = days.select(until_end)
         spent = journal.sum_spending(self._journal.valid_entries, currency, period.last)
         costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
-        entries = [
-            row for row in self._journal.entries if row.currency == currency and period.contains(row.payment_month)
-        ]
         excess = [row for row in self._payouts.iter_excess_entries(period) if row.currency == currency]
         return rpc_schemas.CurrencyReportView(
             currency=currency,
@@ -101,12 +98,22 @@ class TreasuryReport:
                 if row.currency == currency
             ],
             excess_entries=[_build_entry_view(entry, self._catalog) for entry in excess],
-            entries=[_build_entry_view(entry, self._catalog) for entry in entries],
+            entries=sorted(self._iter_journal(days, currency), key=lambda row: row.at_ms),
             members=sorted(self._iter_members(currency), key=lambda row: (row.member_name, row.member)),
             node_costs=rpc_schemas.NodeCostsView(
                 len(costs), price(sum(cost.minor for cost in costs.values())), costs.get(self._context.member_id)
             ),
         )
+
+    def _iter_journal(self, days: DateRange, currency: str) -> Iterator[JournalEntryView]:
+        """Yield what is booked in a period, whatever its date, so that it adds up to the change of the balance."""
+        booked = {entry.id for entry in days.select(self._books.recorded) if entry.currency == currency}
+        for entry in self._journal.entries:
+            is_reversed = entry.reversal is not None and entry.reversal.entry_id.hex() in booked
+            if entry.entry_id.hex() in booked:
+                yield replace(_build_entry_view(entry, self._catalog), is_void=is_reversed)
+            elif is_reversed:
+                yield _build_reversal_row(_build_entry_view(entry, self._catalog))
 
     def _iter_months(self, entries: list[LedgerEntry], currency: str) -> Iterator[TreasuryMonthView]:
         """Yield fees due, income and expenses for each month with activity."""
@@ -196,4 +203,18 @@ def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> Jo
         description=entry.record.get("description", ""),
         proposal=None if entry.poll_id is None else entry.poll_id.hex(),
         reversal=ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason) if row else None,
+    )
+
+
+def _build_reversal_row(entry: JournalEntryView) -> JournalEntryView:
+    assert entry.reversal is not None
+    return replace(
+        entry,
+        id=entry.reversal.id,
+        at_ms=entry.reversal.at_ms,
+        is_income=not entry.is_income,
+        recorded_by=entry.reversal.recorded_by,
+        description=entry.reversal.reason,
+        reversal=None,
+        reverses=entry.id,
     )
