@@ -123,6 +123,19 @@ def test_statement_lists_items_that_cancel_out(year: TradingYear) -> None:
     assert sorted(item["amount"]["minor"] for item in statement["sections"][0]["items"]) == [-595, 595]
 
 
+def test_report_names_the_order_that_is_on_next_years_statement(year: TradingYear) -> None:
+    set_policy(year.env.net, "central_billing", "yes")
+    set_time(year.env, "2027-12-29T09:00Z")
+    order = year.env.buy(("PAN", 10))
+    for action in ("shipment", "invoice"):
+        year.env.send_event("anna", order, action)
+    set_time(year.env, "2028-01-03T09:00Z")
+    year.env.send_event("bert", order, "receive")
+    for name, amount in (("anna", "119.00"), ("bert", "-119.00")):
+        assert f"2027-00001 ({amount} EUR)" in str(year.run(name, GetBookReport, period="2027")["warnings"])
+        assert "clearing account" not in str(year.run(name, GetBookReport, period="2028")["warnings"])
+
+
 def check_figures(year: TradingYear) -> None:
     """Three sales and an advance of 100.00 each bear a fee of 23.80, of which 3.80 is tax."""
     old, new = (year.get_tables("anna", period) for period in ("2027", "2028"))
@@ -132,7 +145,10 @@ def check_figures(year: TradingYear) -> None:
     assert (new["balance"], new["advances"]) == ([("EUR", 11_900)], [])
     old, new = (year.get_tables("bert", period) for period in ("2027", "2028"))
     # The monthly invoice came in January, and with it the right to deduct 19.00.
-    assert (old["purchases"][0][3:], new["purchases"][0][3:]) == ((22_000, 2_280), (1_000, 2_090))
+    assert (old["purchases"][0][3:], new["purchases"][0][3:]) == (
+        (22_000, 4_180, -1_900, 2_280),
+        (1_000, 190, 1_900, 2_090),
+    )
     assert year.get_tables("anna", "2027")["tax_due"] == [("Germany", 7_600, 0, 7_600, 5_700)]
     balances = year.ask_hledger(COOP, ALWAYS)
     assert not any(account.startswith("Liabilities:Tax") for account in balances)
@@ -198,7 +214,7 @@ def test_buyers_books_have_prepaid_credit_a_taxed_rebate_and_the_invoice(year: T
     names = ("Assets:Cash and bank", "Assets:Prepaid credit", "Assets:Input tax", "Income")
     assert [balances[name] for name in names] == [-100_000, 88_100, 1_900 - 380, -2_000]
     assert year.get_annual_figures("2027")["tax"] == 0
-    assert year.get_tables("bert", "2027")["purchases"] == [("Germany", "Taxable", "19", 8_000, 1_520)]
+    assert year.get_tables("bert", "2027")["purchases"] == [("Germany", "Taxable", "19", 8_000, 1_520, 0, 1_520)]
     file = ZipFile(BytesIO(year.run("bert", ExportBooks, period="2027", format="zip")["content"]))
     assert sum(name.startswith("purchases/") for name in file.namelist()) == 2
 
@@ -236,6 +252,9 @@ def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year
     context = year.env.net["bert"].context
     assert list(context.database.read(compute_refunds, context, 2027, "EUR").values()) == [400]
     assert year.run("bert", GetAnnualReport)["year"] == 2027
+    assert "share_payment" not in year.export("anna", "2027", "purchases")
+    ((month, invoice, *rest),) = year.get_tables(COOP, "2027")["receivables"]
+    assert (month, invoice[-8:], rest) == ("2027-12", "27-00001", ["anna", "2028-01-14", 595])
 
 
 def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year: TradingYear) -> None:
@@ -265,6 +284,7 @@ def test_patronage_refund_has_no_tax_and_a_returned_fee_leaves_its_clawback(year
     figures = year.get_annual_figures("2028")
     assert [figures[name] for name in ("fees", "tax", "refunds")] == [-250, 48, clawbacks.total() - 400]
     assert year.ask_hledger("anna", "2028")["Income:Patronage refunds"] == figures["refunds"]
+    assert ";1360;4984;" in year.export(COOP, "2028", "datev")
     year.run("cara", ReverseJournalEntry, entry=fee, reason="Returned by the bank")
     assert context.database.read(compute_clawbacks, context, 2027, "EUR") == clawbacks
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from datetime import date
 from functools import cache
 
-from coopnode.common.i18n import Message, format_month
+from coopnode.common.i18n import Message, format_month, to_date
+from coopnode.common.money import format_minor
 from coopnode.modules.books.adjustments import TAXED_ON_PAYMENT
 from coopnode.modules.books.closings import CLOSED_AT_KEY
 from coopnode.modules.books.service import ShopBooks
@@ -19,13 +21,17 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.ledger.accounts import Account
-from coopnode.shop.ledger.periods import ONE_DAY, DateRange, get_month
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.periods import ONE_DAY, DateRange, get_month, get_month_end
+from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.journal_books import ACCRUAL
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 _MAX_NAMED = 10
@@ -59,6 +65,7 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         yield Message("Invoiced, but revenue only once you record the delivery: {names}.", names=names)
     if names := _join(books.unbilled_purchases):
         yield Message("Purchases whose invoice or credit note you still lack: {names}.", names=names)
+    yield from _explain_clearing_account(tx, context, books, period.last)
     accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
     if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
         yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)
@@ -84,6 +91,50 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         yield Message(
             "Sales may be on the wrong day. Set your time zone under Settings (`coopnode config set time_zone`)."
         )
+
+
+def _explain_clearing_account(
+    tx: Transaction, context: NodeContext, books: ShopBooks, last_day: date
+) -> Iterator[Message]:
+    """Yield why the account differs from the statements: these count an order once its arrival is confirmed."""
+    month = get_month(last_day)
+    lacks_purchases = any(row.is_carried_over and row.day > last_day for row in (*books.closed.entries, *books.derived))
+    if context.coop is None or last_day != get_month_end(month) or lacks_purchases:
+        return
+    founded_on = to_date(context.coop.genesis.time_ms, context.config.zone)
+    since_founding = (entry for entry in books.entries if entry.day >= founded_on)
+    trade = [entry for entry in since_founding if not entry.statement_month and sum_postings([entry], Account.COOP)]
+    for currency in sorted({entry.currency for entry in trade}):
+        sales = (sale for _, sale in tx.table(TreasurySaleTable).list_by_period(0, month, currency))
+        gaps = _sum_clearing_gaps((entry for entry in trade if entry.currency == currency), sales, context.member_id)
+        if collected_minor := gaps.pop("", 0):
+            yield Message(
+                "The co-op clearing account differs from your statements by {amount} of collected money that is on "
+                "another month's statement.",
+                amount=format_minor(collected_minor, currency),
+            )
+        if gaps.total():
+            yield Message(
+                "The co-op clearing account differs from your statements by {amount}, because these orders are on "
+                "another month's statement: {names}.",
+                amount=format_minor(gaps.total(), currency),
+                names=_join(f"{number} ({format_minor(minor, currency)})" for number, minor in gaps.items() if minor),
+            )
+
+
+def _sum_clearing_gaps(entries: Iterable[LedgerEntry], sales: Iterable[RecognizedSale], own_id: bytes) -> Counter[str]:
+    """Return what is booked less what is on statements, by order number, and under "" for collected money."""
+    gaps = Counter[str]()
+    for entry in entries:
+        if not entry.is_centrally_billed:
+            gaps[""] += sum_postings([entry], Account.COOP)
+        elif entry.order:  # A commission is booked in the month of its statement.
+            gaps[entry.order] += sum_postings([entry], Account.COOP)
+    for sale in sales:
+        if not sale.is_commission:
+            sign = 1 if sale.seller == own_id else -1
+            gaps["" if sale.for_guest else sale.order_number] -= sign * sale.statement_minor
+    return gaps
 
 
 def iter_coop_gaps(tx: Transaction, context: NodeContext, books: CoopBooks, period: DateRange) -> Iterator[Message]:

@@ -236,17 +236,20 @@ def _load_books(tx: Transaction, context: NodeContext, period_text: str, *, is_c
     return _Books(period, shop.entries, shop.closed.last_day, shop.country, warnings, shop.undocumented, earlier)
 
 
+def _belongs_to_purchases(entry: LedgerEntry) -> bool:
+    return (
+        entry.is_purchase
+        and entry.account not in (accounts.Account.SHARE, accounts.Account.PATRONAGE_INCOME)
+        and entry.party_account is not accounts.Account.TAX_OFFICE
+        and entry.type != adjustments.DEFERRAL
+    )
+
+
 def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerEntry]:
     entries = books.entries
     if request.format == "purchases":
-        entries = books.earlier_purchases + [
-            entry
-            for entry in entries
-            if entry.is_purchase
-            and not entry.is_carried_over
-            and entry.account is not accounts.Account.TAX_OFFICE
-            and entry.type != adjustments.DEFERRAL
-        ]
+        entries = books.earlier_purchases + [entry for entry in entries if not entry.is_carried_over]
+        entries = list(filter(_belongs_to_purchases, entries))
     elif request.format in ("sales", "zip"):
         # With the taxed advances, the list adds up to the tax return.
         entries = [

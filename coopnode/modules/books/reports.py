@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from datetime import date
+from datetime import UTC, date
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, format_month, to_date
 from coopnode.modules.books.rpc_schemas import ReportRow, ReportTable
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
@@ -18,6 +18,7 @@ from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Acc
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
 from coopnode.shop.ledger.postings import is_value_added, post, sum_postings
 from coopnode.shop.payments.views import get_kind_label
+from coopnode.shop.treasury.billing_statements import get_due_ms
 
 _DEBIT = 1
 _CREDIT = -1
@@ -44,6 +45,12 @@ _ROUNDING = _Column(Message("Rounding"), _CREDIT, (Account.ROUNDING,))
 _GROSS = _Column(Message("Total"), _CREDIT, (*_NET.accounts, Account.OUTPUT_TAX, Account.ROUNDING))
 _COST = _Column(Message("Net"), _DEBIT, (*EXPENSE_ACCOUNTS, Account.REBATES))
 _INPUT_TAX = _Column(Message("Input tax"), _DEBIT, (Account.INPUT_TAX,))
+_PURCHASES = (
+    _COST,
+    _Column(Message("Deductible tax"), _DEBIT, (Account.INPUT_TAX, Account.PENDING_INPUT_TAX)),
+    _Column(Message("Tax moved between periods"), _CREDIT, (Account.PENDING_INPUT_TAX,)),
+    _INPUT_TAX,
+)
 _OPEN = _Column(Message("Outstanding"), _DEBIT, (Account.RECEIVABLE,))
 _TAX_DUE = (
     _TAX,
@@ -71,6 +78,7 @@ _LABELS = {
     "party_vat_id": Message("VAT ID"),
     "payment_method": Message("Payment method"),
     "order": Message("Order"),
+    "statement_month": Message("Month"),
     "invoice": Message("Invoice"),
     "number": Message("Document"),
     "document_day": Message("Date"),
@@ -114,7 +122,7 @@ def build_tables(
         "taxed_advances": _sum(Message("Of that, advance payments less those supplied"), advances, _BY_TAX, _NET, _TAX),
         "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
         "ec_sales": _sum(Message("EC sales list"), ec_sales, "party_vat_id tax_category", _NET),
-        "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, _COST, _INPUT_TAX),
+        "purchases": _sum(Message("Purchases"), purchases, _BY_TAX, *_PURCHASES),
         "pending_input_tax": _sum_postponed_tax(booked),
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
         "payments": _sum_payments(filter(_is_buyers_payment, booked)),
@@ -136,15 +144,15 @@ def _build_open_items(
     claims = defaultdict(list)
     for entry in entries:
         if entry.account is not Account.ADVANCES:  # what is paid ahead is listed with its tax
-            claims[entry.order_id, entry.currency, entry.is_purchase].append(entry)
+            claims[entry.order_id, entry.statement_month, entry.currency, entry.is_purchase].append(entry)
     owed: list[LedgerEntry] = []
     advances: list[LedgerEntry] = []
     payables: list[LedgerEntry] = []
     for claim in claims.values():
         if debt_minor := sum_postings(claim, Account.RECEIVABLE, Account.PAYABLE):
             latest = next((entry for entry in reversed(claim) if entry.type in ("invoice", "receipt")), claim[0])
-            if latest.account is Account.FEE_INCOME:  # a balance, not one invoice
-                latest = replace(latest, invoice="")
+            if latest.statement_month:
+                latest = _describe_fee_claim(claim)
             party = get_party(latest)
             rows = [
                 replace(row, order=latest.order, invoice=latest.invoice, party=party, due=latest.due) for row in claim
@@ -153,13 +161,26 @@ def _build_open_items(
                 payables += rows
             else:
                 (owed if debt_minor > 0 else advances).extend(rows)
+    # The co-op's claims are for a month's fees, and a shop's for an order.
+    subject = "statement_month" if any(entry.statement_month for entry in owed + advances) else "order"
     payable = _Column(_OPEN.title, _CREDIT, (Account.PAYABLE,))
     return {
         "balance": _sum(Message("Receivables less advance payments"), owed + advances, "currency", _OPEN),
-        "receivables": _sum(Message("Open receivables"), owed, "order invoice party due", _OPEN),
-        "advances": _sum(Message("Advance payments and refunds due"), advances, "order party", _OPEN),
+        "receivables": _sum(Message("Open receivables"), owed, f"{subject} invoice party due", _OPEN),
+        "advances": _sum(Message("Advance payments and refunds due"), advances, f"{subject} party", _OPEN),
         "payables": _sum(Message("Trade payables"), payables, "party order invoice due", payable),
     }
+
+
+def _describe_fee_claim(claim: list[LedgerEntry]) -> LedgerEntry:
+    """Return one of the entries for a member's month, with its uncredited invoices and the first one's due date."""
+    amounts = Counter[str]()
+    for entry in claim:
+        amounts[entry.invoice] += entry.gross_minor
+    invoices = [entry for entry in claim if entry.type == "invoice" and amounts[entry.invoice]]
+    issued_on = min((entry.document_day for entry in invoices), default=date.min)
+    due = max(issued_on, to_date(get_due_ms(claim[0].statement_month), UTC))
+    return replace(claim[0], invoice=", ".join(entry.number for entry in invoices), due=str(due))
 
 
 def _sum_member_balances(entries: Iterable[LedgerEntry]) -> ReportTable:
@@ -291,6 +312,8 @@ def _build_row(labels: list[str], texts: list[str], amounts_minor: Iterable[int]
 def _describe(field: str, value: str) -> str:
     if field == "tax_category" and value:
         return accounts.TAX_CATEGORY_NAMES[value].translate()
+    if field == "statement_month":
+        return format_month(int(value))
     if field == "payment_method":
         return name.translate() if (name := accounts.METHOD_NAMES.get(value)) else get_kind_label(value)
     return accounts.get_place_name(value) if field in ("place", "country") else value

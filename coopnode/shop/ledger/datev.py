@@ -63,6 +63,7 @@ _ACCOUNTS: dict[str, tuple[int, int]] = {
     Account.CENTRAL_BILLING: (1792, 3630),
     Account.DEFERRED: (990, 3900),
     Account.UNDELIVERED: (8200, 4200),
+    Account.CAPITAL: (810, 2901),
     Account.OPENING: (9000, 9000),
     Account.ROUNDING: (2700, 4830),
     Account.COMMISSION_INCOME: (8510, 4560),
@@ -72,6 +73,7 @@ _ACCOUNTS: dict[str, tuple[int, int]] = {
     Account.FEE_EXPENSE: (4380, 6420),
     Account.CONTRIBUTION_EXPENSE: (4380, 6420),
     Account.COMMISSION_EXPENSE: (4760, 6770),
+    Account.PATRONAGE_EXPENSE: (4984, 6854),
     Account.GENERAL_EXPENSE: (4900, 6300),
     **{f"{account}:{tax}": pair for account, pairs in _AUTOMATIC_ACCOUNTS.items() for tax, pair in pairs.items()},
 }

@@ -96,6 +96,8 @@ def write_list(export: LedgerExport) -> str:
     rows: list[Sequence[object]] = [["date", "document_date", *texts, *amounts, "jurisdiction", "taxes"]]
     for entry in export.entries:
         *charged, paid = (format_amount(getattr(entry, f"{name}_minor"), entry.currency) for name in amounts)
+        if entry.party_account is accounts.Account.PENDING_INPUT_TAX:  # The invoice's own row has the other amounts.
+            charged = ["", format_amount(entry.tax_minor, entry.currency), "", ""]
         taxes = (f"{tax.name} {format_amount(tax.tax_minor, entry.currency)}" for tax in entry.named_taxes)
         rows.append(
             [
