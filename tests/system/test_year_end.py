@@ -115,6 +115,9 @@ def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: Tr
     year.run("cara", ReverseJournalEntry, entry=rebate, reason="Wrong report")
     statements = (year.run("anna", GetStatement, period=month)["statements"][0] for month in ("2027-12", "2028-02"))
     assert [row["balance"]["minor"] for row in statements] == [1_000, -1_000]
+    year.divide_rebate("30")
+    (statement,) = year.run("anna", GetStatement, period="2028-02")["statements"]
+    assert [item["amount"]["minor"] for item in statement["sections"][0]["items"]] == [-1_000, 1_000]
 
 
 def test_statement_lists_items_that_cancel_out(year: TradingYear) -> None:

@@ -30,6 +30,8 @@ from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.books import CoopBooks
@@ -114,14 +116,17 @@ def build_statement_report(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
 ) -> StatementReportView:
     """Return one member's billing statements, item by item, plus every member's totals."""
-    run = load_statements(tx, context, period)
+    books = CoopBooks(tx, context)
+    run = load_statements(tx, context, period, books)
     catalog = CatalogReader(tx, context)
     rows = _build_statement_views(context, run, catalog)
     shown = {row.currency: row for row in rows if row.member == member_id.hex()}
-    is_own = member_id == context.member_id
-    for currency in tx.table(TreasurySaleTable).list_currencies(period.first, period.last) if is_own else ():
-        # Items that cancel out, or that the other side has yet to confirm, leave nothing in the co-op's books.
-        if currency not in shown and any(item[1] for item in _iter_own_items(tx, context, period, currency)):
+    items = _list_items(tx, context, run, period, member_id)
+    for share in books.list_rebate_shares(period, member_id):
+        items[share.currency].append(("rebates", -sum_postings([share], Account.MEMBERS), None, share.sent_ms, ""))
+    # Items that cancel out, or that the other side has yet to confirm, leave no balance in the co-op's books.
+    for currency in items.keys() - shown.keys():
+        if any(item[1] for item in items[currency]):
             empty = StatementRun({(member_id, currency): MemberStatement()}, (), ())
             (shown[currency],) = _build_statement_views(context, empty, catalog)
     account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
@@ -129,10 +134,9 @@ def build_statement_report(
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:
         number = format_statement_number(month_or_year, member_id, row.currency)
-        items = (
-            _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
+        return DetailedStatementView(
+            **asdict(row), number=number, sections=_build_sections(row, items[row.currency], catalog)
         )
-        return DetailedStatementView(**asdict(row), number=number, sections=_build_sections(row, items, catalog))
 
     def describe(trade: StatementDiscrepancy) -> TradeDiscrepancyView:
         sold = trade.seller_report.net_minor
@@ -242,14 +246,24 @@ def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPer
             yield section, -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
 
 
-def _iter_public_items(run: StatementRun, member_id: bytes, statement: MemberStatementView) -> Iterator[_Item]:
-    """Yield another member's totals per trading partner. Their orders are known only to the two sides."""
+def _list_items(
+    tx: Transaction, context: NodeContext, run: StatementRun, period: AccountingPeriod, member_id: bytes
+) -> defaultdict[str, list[_Item]]:
+    """Return a member's trade and fees by currency. Of another member, only the totals per partner are known."""
+    items = defaultdict[str, list[_Item]](list)
+    if member_id == context.member_id:
+        for currency in tx.table(TreasurySaleTable).list_currencies(period.first, period.last):
+            items[currency] += _iter_own_items(tx, context, period, currency)
+        return items
     for line in run.lines:
-        if (line.currency, line.seller) == (statement.currency, member_id):
-            yield from _iter_line_items(line, ("sales", "collected"), 1, line.buyer)
-        elif (line.currency, line.buyer) == (statement.currency, member_id):
-            yield from _iter_line_items(line, ("purchases", "collected_for_others"), -1, line.seller)
-    yield "fees", -statement.fee.minor, None, None, ""
+        if line.seller == member_id:
+            items[line.currency] += _iter_line_items(line, ("sales", "collected"), 1, line.buyer)
+        elif line.buyer == member_id:
+            items[line.currency] += _iter_line_items(line, ("purchases", "collected_for_others"), -1, line.seller)
+    for (owner, currency), statement in run.statements.items():
+        if owner == member_id:
+            items[currency].append(("fees", statement.clawback_minor - statement.fee_minor, None, None, ""))
+    return items
 
 
 def _iter_line_items(line: StatementLine, sections: tuple[str, str], sign: int, partner: bytes) -> Iterator[_Item]:
@@ -259,12 +273,11 @@ def _iter_line_items(line: StatementLine, sections: tuple[str, str], sign: int, 
 
 
 def _build_sections(
-    statement: MemberStatementView, items: Iterator[_Item], catalog: CatalogReader
+    statement: MemberStatementView, items: list[_Item], catalog: CatalogReader
 ) -> list[StatementSectionView]:
     """Group a statement's items. They add up to its balance, with an adjustment for what does not count yet."""
     price = partial(PriceSchema.from_minor, currency=statement.currency)
     rows = list(items)
-    rows.append(("rebates", statement.rebates.minor, None, None, ""))
     rows.append(("clawback", -statement.clawback.minor, None, None, ""))
     itemized_minor = sum(row[1] for row in rows if row[0] == "fees")
     rows.append(("other_fees", -statement.fee.minor - itemized_minor, None, None, ""))

@@ -35,7 +35,7 @@ from coopnode.shop.ledger.periods import DateRange, get_month_end
 from coopnode.shop.ledger.postings import OFFSET_METHOD, sum_postings
 from coopnode.shop.ledger.taxes import iter_tax_settlements
 from coopnode.shop.treasury import reports
-from coopnode.shop.treasury.journal_books import CLAWBACK, JournalBooks
+from coopnode.shop.treasury.journal_books import CLAWBACK, REBATE_SHARE, JournalBooks
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
 _MEMBER_ACCOUNTS = {
@@ -117,6 +117,11 @@ class CoopBooks(JournalBooks):
             if entry.type == CLAWBACK:
                 statement.clawback_minor += sum_postings([entry], Account.RECEIVABLE)
         return {key: statement for key, statement in sums.items() if statement != MemberStatement()}
+
+    def list_rebate_shares(self, months: AccountingPeriod, member_id: bytes) -> list[LedgerEntry]:
+        """Return the parts of rebates, and their reversals, on a member's statements for some months."""
+        shares = (entry for entry in self.recorded if entry.type == REBATE_SHARE and entry.order_id == member_id.hex())
+        return [entry for entry in shares if months.contains(entry.statement_month)]
 
     def sum_sales(self, period: DateRange, currency: str) -> int:
         """Return the members' sales in a period. Those reported after its closing count in the next."""
