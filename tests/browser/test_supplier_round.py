@@ -191,7 +191,8 @@ async def test_five_members_buy_from_a_wholesaler(
         await node.node.write(write_accounts, node.node.context)
     period = f"{year}-{month:02}"
     trade = [sum(map(Decimal, story.bills)), *(-Decimal(bill) for bill in story.bills)]
-    for node, name, rebate, traded in zip(nodes, MEMBERS, story.rebates, trade, strict=True):
+    rows = list(zip(nodes, MEMBERS, story.rebates, trade, strict=True))
+    for node, name, rebate, traded in reversed(rows):  # The buyers pay in before the organizer is paid.
         balance = Decimal(rebate) + traded
         member = node.node.context.member_id.hex()
         for reader in (node, nodes[-1]):

@@ -130,6 +130,11 @@ def record_payment(mailbox: MessageBox, key: BillKey, amount_minor: int, at_ms: 
         balance = load_balances(tx, context, key.month)[key]
         fee_minor = balance.total_minor - balance.paid_minor
         fee_minor = fee_minor if amount_minor >= balance.due_minor else max(0, min(fee_minor, amount_minor))
+        period = AccountingPeriod(key.month, key.month)
+        funding = billing_statements.load_funding(
+            tx, context, period, billing_statements.load_statements(tx, context, period)
+        )
+        fee_minor = funding[key.debtor, key.currency].limit_fee(fee_minor, amount_minor)
         parts = {JournalEntryKind.FEE: fee_minor, JournalEntryKind.PAYMENT: amount_minor - fee_minor}
         parts |= {JournalEntryKind.FEE_REFUND: -fee_minor, JournalEntryKind.PAYOUT: fee_minor - amount_minor}
         fields = {"currency": key.currency, "member": key.debtor, "month": key.month, "description": source}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import csv
 import io
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import partial
 
@@ -24,7 +24,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId, decode_head
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import statements
-from coopnode.protocol.treasury.journal import JournalEntryKind
+from coopnode.protocol.treasury.journal import MAX_MONTH
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
@@ -35,6 +35,7 @@ from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.funding import FundedStatement, StatementKey, fund_statements
 from coopnode.shop.treasury.journal_books import format_statement_number
 from coopnode.shop.treasury.rpc_schemas import (
     CurrencyStatementsView,
@@ -61,6 +62,7 @@ STATEMENT_AMOUNTS = (
     "clawback",
     "collected_by_others",
     "collected_for_others",
+    "payable",
 )
 """The amount columns of the CSV export."""
 DUE_DAY = 14
@@ -75,34 +77,21 @@ def load_statements(
     return (books or CoopBooks(tx, context)).build_statements(period)
 
 
-def find_unfunded_payouts(context: NodeContext, run: StatementRun) -> dict[tuple[bytes, str], bytes]:
-    """Return the payouts that must wait, by member ID and currency, each with a member who has to pay in first.
-
-    Only by voting for central billing does the co-op stand in for its members' debts. Without this rule, two members
-    could invent a collected order and have the treasury pay for it (protocol/spec/collecting.md, section 3).
-    """
-    if statements.is_central_billing_enabled(context.require_state().policy):
-        return {}
-    creditors = defaultdict(list)
-    for line in run.lines:
-        if line.billed.net_minor > 0:
-            creditors[line.buyer, line.currency].append((line.seller, line.currency))
-        elif line.billed.net_minor < 0:
-            creditors[line.seller, line.currency].append((line.buyer, line.currency))
-    due = {key: dict(statement.get_settlement_entries()) for key, statement in run.statements.items()}
-    awaited = {key: key[0] for key in due if JournalEntryKind.PAYMENT in due[key]}
-    pending = list(awaited)
-    while pending:  # A debt can pass through a member whose own statement nets to zero.
-        debtor = pending.pop()
-        for creditor in creditors[debtor]:
-            if creditor not in awaited:
-                awaited[creditor] = awaited[debtor]
-                pending.append(creditor)
-    return {
-        key: member_id
-        for key, member_id in awaited.items()
-        if JournalEntryKind.PAYOUT in due[key] and run.statements[key].outstanding_minor > 0
-    }
+def load_funding(
+    tx: Transaction, context: NodeContext, period: AccountingPeriod, run: StatementRun
+) -> dict[StatementKey, FundedStatement]:
+    """Return how far each of a period's statements can be settled now."""
+    fee_refunds = +Counter({key: row.fee_paid_minor - row.fee_minor for key, row in run.statements.items()})
+    if fee_refunds:  # A return credits its fee even if that was never paid.
+        books = CoopBooks(tx, context)
+        earlier = books.build_statements(AccountingPeriod(0, period.first - 1)).statements
+        overall = books.build_statements(AccountingPeriod(0, MAX_MONTH)).statements
+        for key, credit_minor in fee_refunds.items():
+            before = earlier.get(key, MemberStatement())
+            arrears_minor = max(0, before.fee_minor - before.fee_paid_minor)
+            paid_minor = overall.get(key, MemberStatement()).fee_paid_minor
+            fee_refunds[key] = max(0, min(credit_minor - arrears_minor, paid_minor))
+    return fund_statements(run, fee_refunds)
 
 
 def get_due_ms(billed_month: int) -> int:
@@ -119,7 +108,7 @@ def build_statement_report(
     books = CoopBooks(tx, context)
     run = load_statements(tx, context, period, books)
     catalog = CatalogReader(tx, context)
-    rows = _build_statement_views(context, run, catalog)
+    rows = _build_statement_views(run, load_funding(tx, context, period, run), catalog)
     shown = {row.currency: row for row in rows if row.member == member_id.hex()}
     items = _list_items(tx, context, run, period, member_id)
     for share in books.list_rebate_shares(period, member_id):
@@ -128,7 +117,7 @@ def build_statement_report(
     for currency in items.keys() - shown.keys():
         if any(item[1] for item in items[currency]):
             empty = StatementRun({(member_id, currency): MemberStatement()}, (), ())
-            (shown[currency],) = _build_statement_views(context, empty, catalog)
+            (shown[currency],) = _build_statement_views(empty, fund_statements(empty, {}), catalog)
     account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
     month_or_year = period.last if period.first == period.last else period.last // 100
 
@@ -164,7 +153,8 @@ def export_statements_csv(tx: Transaction, context: NodeContext, period: Account
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     writer.writerow(("member", "name", "currency", *STATEMENT_AMOUNTS))
-    for row in _build_statement_views(context, load_statements(tx, context, period), CatalogReader(tx, context)):
+    run = load_statements(tx, context, period)
+    for row in _build_statement_views(run, load_funding(tx, context, period, run), CatalogReader(tx, context)):
         amounts = (format_amount(getattr(row, name).minor, row.currency) for name in STATEMENT_AMOUNTS)
         writer.writerow((row.member, escape_csv_formula(row.member_name), row.currency, *amounts))
     return output.getvalue()
@@ -198,13 +188,14 @@ def _break_down_trade(run: StatementRun) -> defaultdict[tuple[bytes, str], Count
 
 
 def _build_statement_views(
-    context: NodeContext, run: StatementRun, catalog: CatalogReader
+    run: StatementRun, funding: Mapping[StatementKey, FundedStatement], catalog: CatalogReader
 ) -> list[MemberStatementView]:
     """Return all billing statements, sorted by currency and member name."""
-    awaited = {key: catalog.get_member_name(debtor) for key, debtor in find_unfunded_payouts(context, run).items()}
     trade = _break_down_trade(run)
-    rows = [
-        MemberStatementView(
+    rows = []
+    for (member_id, currency), funded in funding.items():
+        statement = funded.statement
+        view = MemberStatementView(
             member=member_id.hex(),
             member_name=catalog.get_member_name(member_id),
             currency=currency,
@@ -219,10 +210,12 @@ def _build_statement_views(
             clawback=PriceSchema.from_minor(statement.clawback_minor, currency),
             balance=PriceSchema.from_minor(statement.balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
-            awaited_member_name=awaited.get((member_id, currency), ""),
+            withheld=PriceSchema.from_minor(funded.withheld_minor, currency),
+            payable=PriceSchema.from_minor(funded.transfer_minor, currency),
+            can_settle=funded.can_settle,
+            awaited_member_name=catalog.get_member_name(funded.debtor_id) if funded.is_waiting else "",
         )
-        for (member_id, currency), statement in run.statements.items()
-    ]
+        rows.append(view)
     return sorted(rows, key=lambda row: (row.currency, row.member_name, row.member))
 
 

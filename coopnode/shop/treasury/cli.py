@@ -106,8 +106,13 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
             rows.append(("patronage refunds taken back", summary.clawbacks.text, ""))
         output.print_table(("member", ">balance", ">outstanding"), rows)
         for row in summary.members:
-            if row.awaited_member_name:
-                output.print_line(f"The payout to {row.member_name} waits until {row.awaited_member_name} has paid.")
+            if row.withheld.minor:
+                output.print_line(
+                    f"Pay {row.member_name} {row.payable.text} now. "
+                    f"{row.withheld.text} waits until {row.awaited_member_name} has paid."
+                )
+            elif row.can_settle and not row.payable.minor:
+                output.print_line(f"Mark the statement of {row.member_name} as paid to set off its fee.")
     for trade in response.discrepancies:
         label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Discrepancy"
         output.print_line(
@@ -246,6 +251,8 @@ def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:
     amount = format_minor(abs(result.amount.minor), result.amount.currency)
     direction = "paid to" if result.amount.minor > 0 else "received from"
     output.print_line(f"Recorded: {amount} {direction} the member. The entry is visible to all members.")
+    if result.withheld.minor:
+        output.print_line(f"Do not pay the other {result.withheld.text} yet: the co-op has not received it.")
     output.print_publication_status(result.publication)
 
 

@@ -23,7 +23,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
+from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS, MemberStatement
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import parse_account
@@ -33,6 +33,7 @@ from coopnode.shop.ledger.mapping import load_mapping
 from coopnode.shop.ledger.periods import DateRange, parse_past_day
 from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
 from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.funding import FundedStatement
 from coopnode.shop.treasury.rpc_schemas import (
     FILE_EXTENSIONS,
     ExportJournal,
@@ -73,9 +74,6 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
             raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
-        if entry.kind is journal.JournalEntryKind.PAYOUT:
-            run = billing_statements.load_statements(tx, context, AccountingPeriod(entry.month, entry.month))
-            _require_funded(tx, context, run, (entry.member_id or b"", entry.currency))
         remaining_minor = payouts.PayoutCheck(tx, context).get_remaining_minor(entry)
         if entry.amount_minor > remaining_minor:
             hint = Message("Check the amount, member, period and vote.")
@@ -87,16 +85,26 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
                 amount=format_minor(remaining_minor, entry.currency),
                 hint=hint,
             )
+        if entry.kind in SETTLEMENT_KINDS:
+            _require_funded(tx, context, entry)
     return publish_journal_records(tx, context, dict(entry.record))
 
 
-def _require_funded(tx: Transaction, context: NodeContext, run: StatementRun, payee: tuple[bytes, str]) -> None:
-    if debtor := billing_statements.find_unfunded_payouts(context, run).get(payee):
-        raise InvalidInputError(
-            "{name} has not yet paid this money to the co-op. Record their payment first. If the payout has really "
-            "been made, record it as an excess payment.",
-            name=CatalogReader(tx, context).get_member_name(debtor),
-        )
+def _require_funded(tx: Transaction, context: NodeContext, entry: journal.JournalEntry) -> None:
+    period = AccountingPeriod(entry.accounting_month, entry.accounting_month)
+    run = billing_statements.load_statements(tx, context, period)
+    funded = billing_statements.load_funding(tx, context, period, run)[entry.member_id or b"", entry.currency]
+    is_payout = entry.kind is journal.JournalEntryKind.PAYOUT
+    if entry.amount_minor > (funded.max_payout_minor if is_payout else funded.max_fee_refund_minor):
+        raise _build_unfunded_error(tx, context, funded)
+
+
+def _build_unfunded_error(tx: Transaction, context: NodeContext, funded: FundedStatement) -> InvalidInputError:
+    return InvalidInputError(
+        "{name} has not yet paid this money to the co-op. Record their payment first. If the payout has really "
+        "been made, record it as an excess payment.",
+        name=CatalogReader(tx, context).get_member_name(funded.debtor_id),
+    )
 
 
 def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
@@ -207,23 +215,24 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     has_left = not context.require_state().is_member(member_id)  # this node may lack their sales
     if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
         raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
-    _require_funded(tx, context, run, (member_id, currency))
-    if request.expected_minor not in (None, statement.outstanding_minor):
+    funded = billing_statements.load_funding(tx, context, period, run)[member_id, currency]
+    if request.expected_minor not in (None, funded.transfer_minor):
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
         )
+    if not funded.can_settle:
+        raise _build_unfunded_error(tx, context, funded)
     fields = {
         "currency": currency,
         "member": member_id,
         "month": period.last,
         **_date_record(tx, context, request.date),
     }
-    values = [
-        fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
-    ]
+    values = [fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in funded.list_entries()]
     publish_journal_records(tx, context, *values)
-    amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
-    return StatementSettlement(get_publication_status(tx, context), amount)
+    amount = PriceSchema.from_minor(funded.transfer_minor, currency)
+    withheld = PriceSchema.from_minor(funded.withheld_minor, currency)
+    return StatementSettlement(get_publication_status(tx, context), amount, withheld)
 
 
 def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) -> ProofRequestResult:

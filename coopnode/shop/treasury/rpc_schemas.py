@@ -204,8 +204,13 @@ class MemberStatementView(NamedMember):
     """What is taken back of a patronage refund."""
     balance: PriceSchema
     outstanding: PriceSchema
+    withheld: PriceSchema
+    """The part of `outstanding` for which the co-op has not received the money."""
+    payable: PriceSchema
+    """The rest of `outstanding`."""
+    can_settle: bool
     awaited_member_name: str
-    """A member who must pay their statement before this one is paid out, or ""."""
+    """A member who must pay before this statement is settled in full, or ""."""
 
 
 class DetailedStatementView(MemberStatementView):
@@ -258,6 +263,8 @@ class StatementSettlement(PublishResult):
     """The amount of a billing statement that was marked as paid; positive if the co-op paid the member."""
 
     amount: PriceSchema
+    withheld: PriceSchema
+    """What the co-op still owes, because it has not received the money."""
 
 
 class ProofRequestResult(Struct):
@@ -334,14 +341,14 @@ class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statemen
 
 
 class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid"):
-    """Mark MEMBER's statement as fully paid (treasurer only)."""
+    """Mark MEMBER's statement as paid, less any part that waits (treasurer only)."""
 
     permission = Permission.TREASURY_WRITE
     member: str
     period: Annotated[str, Argument()] = ""
     currency: Annotated[str, Option("Currency. Default: the configured currency.", kind="currency")] = ""
     expected_minor: int | None = None
-    """The outstanding amount shown to the user. If it has changed since, nothing is recorded."""
+    """The payable amount shown to the user. If it has changed since, nothing is recorded."""
     date: Annotated[str, Option("When the money moved (YYYY-MM-DD). Default: today.")] = ""
 
 

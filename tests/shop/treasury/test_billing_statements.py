@@ -49,7 +49,7 @@ def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport
     }
     assert sum(get_balances(transport).values()) + responses[0]["currencies"][0]["coop_fees"]["minor"] == 0
     table = transport.net.run_operation("bert", rpc(ExportStatements), period=MONTH)["text"].splitlines()
-    assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30,0.00,0.00,0.00,0.00")
+    assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30,0.00,0.00,0.00,0.00,0.00")
 
 
 def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTransport) -> None:

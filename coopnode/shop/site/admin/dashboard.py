@@ -212,7 +212,7 @@ def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[Memb
         count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
         yield MemberTask(_("Your unpaid statement for {month}", month=period), count, path, "treasury:read")
         if reports.is_treasurer(tx, context):
-            count = sum(row.outstanding_minor != 0 for row in run.statements.values()) + len(run.discrepancies)
+            count = sum(bool(row.get_settlement_entries()) for row in run.statements.values()) + len(run.discrepancies)
             yield MemberTask(
                 _("Statements and disputes to settle for {month}", month=period), count, path, "treasury:read"
             )

@@ -29,7 +29,7 @@ def test_withdrawing_a_paid_purchase_and_leaving_brings_nothing_back(transport: 
     buy_anvil(transport, "shipment", "complete")
     publish_all_accounts(transport)
     members = [transport.net[name].member_id.hex() for name in ("anna", "bert")]
-    for member in members:
+    for member in reversed(members):
         transport.execute("cara", rpc(MarkStatementPaid), member=member, period=MONTH)
     row = "account", f"202701/EUR/{members[0]}".encode(), None
     transport.net.run_operation("bert", lambda tx, context: own_records.publish_records(tx, context, [row]))

@@ -1,0 +1,138 @@
+"""Limit what the treasury pays on a statement to the money that it has received for that member. Pure.
+
+Statements rest on the members' own reports, so two members could otherwise invent a trade and have the common fund
+pay for it. See protocol/spec/treasury.md, section 6.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import pairwise
+from typing import NamedTuple
+
+from coopnode.protocol.treasury.journal import JournalEntryKind
+from coopnode.protocol.treasury.statements import MemberStatement, StatementLine, StatementRun
+
+StatementKey = tuple[bytes, str]
+"""A member ID and a currency."""
+_Debts = dict[StatementKey, dict[StatementKey, int]]
+"""Amounts by debtor and creditor."""
+
+
+class FundedStatement(NamedTuple):
+    """A statement with the money that the treasury holds for it."""
+
+    statement: MemberStatement
+    max_payout_minor: int
+    max_fee_refund_minor: int
+    debtor_id: bytes
+    """A member whose payment is missing, if `is_waiting`."""
+
+    @property
+    def transfer_minor(self) -> int:
+        """What the co-op can pay now or, if negative, what the member has to pay."""
+        payout_minor = min(self.statement.outstanding_minor + self._open_fee_minor, self.max_payout_minor)
+        fee_minor = max(self._open_fee_minor, -self.max_fee_refund_minor)
+        return min(self.statement.outstanding_minor, max(0, payout_minor - fee_minor))
+
+    @property
+    def withheld_minor(self) -> int:
+        """The part of the outstanding balance that has to wait."""
+        return self.statement.outstanding_minor - self.transfer_minor
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a part can be neither paid out nor set off yet."""
+        return self.list_entries() != self.statement.get_settlement_entries()
+
+    @property
+    def can_settle(self) -> bool:
+        """Whether there is a transfer or a final set-off to record."""
+        return bool(self.transfer_minor or (self.list_entries() and not self.is_waiting))
+
+    def limit_fee(self, fee_minor: int, received_minor: int) -> int:
+        """Return how much of a fee, or of a negative fee, is settled if the member transfers *received_minor*.
+
+        A fee that was set off against an unpaid sale would count as paid, and could be drawn as a refund.
+        """
+        return max(-self.max_fee_refund_minor, min(fee_minor, received_minor + self.max_payout_minor))
+
+    def list_entries(self) -> list[tuple[JournalEntryKind, int]]:
+        """Return the kinds and amounts of the journal entries that record `transfer_minor`."""
+        fee_minor = self.limit_fee(self._open_fee_minor, -self.transfer_minor)
+        part = MemberStatement(fee_minor=fee_minor, net_paid_minor=self.transfer_minor + fee_minor)
+        return part.get_settlement_entries()
+
+    @property
+    def _open_fee_minor(self) -> int:
+        return self.statement.fee_minor - self.statement.fee_paid_minor
+
+
+def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) -> dict[StatementKey, FundedStatement]:
+    """Pass what each member has paid in on to their creditors, in proportion if it is not enough.
+
+    *fee_refunds* are the fee credits that may be paid back.
+    """
+    debts = _sum_debts(run.lines)
+    held = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
+    awaited: dict[StatementKey, bytes] = {}
+    overdrawn = defaultdict[str, Counter[bytes]](Counter)
+    for key in _cancel_cycles(debts, run.statements):
+        member_id, currency = key
+        statement = run.statements[key]
+        debtor_id = member_id if statement.outstanding_minor < 0 else awaited.get(key, member_id)
+        if (excess_minor := min(-held[key], -statement.net_paid_minor)) > 0:
+            overdrawn[currency][debtor_id] += excess_minor
+        owed_minor = sum(debts[key].values())
+        passed_minor = max(0, min(held[key], owed_minor))
+        held[key] -= passed_minor
+        for creditor, debt_minor in debts[key].items():
+            held[creditor] += debt_minor * passed_minor // owed_minor
+            if passed_minor < owed_minor:
+                awaited.setdefault(creditor, debtor_id)
+    funded = {}
+    for key, statement in run.statements.items():
+        member_id, currency = key
+        # Members can rewrite their reports after a payout, so any other claim could be for that same money again.
+        payout_minor = max(0, held[key] - overdrawn[currency].total())
+        debtor_id = awaited.get(key) or next(iter(overdrawn[currency]), member_id)
+        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_id)
+    return funded
+
+
+def _sum_debts(lines: Iterable[StatementLine]) -> _Debts:
+    balances = Counter[tuple[bytes, bytes, str]]()
+    for line in lines:
+        balances[line.buyer, line.seller, line.currency] += line.billed.net_minor
+        balances[line.seller, line.buyer, line.currency] -= line.billed.net_minor
+    debts: _Debts = defaultdict(dict)
+    for (debtor, creditor, currency), debt_minor in sorted((+balances).items()):
+        debts[debtor, currency][creditor, currency] = debt_minor
+    return debts
+
+
+def _cancel_cycles(debts: _Debts, keys: Iterable[StatementKey]) -> list[StatementKey]:
+    """Remove circular debts, which need no money, and return the keys with each debtor before their creditors."""
+    finished: dict[StatementKey, None] = {}
+    for start in keys:
+        path = [start]
+        while path:  # depth-first search
+            creditor = next((key for key in debts[path[-1]] if key not in finished), None)
+            if creditor is None:
+                finished[path.pop()] = None
+            elif creditor in path:
+                index = path.index(creditor)
+                _cancel_cycle(debts, [*path[index:], creditor])
+                del path[index + 1 :]
+            else:
+                path.append(creditor)
+    return list(reversed(finished))
+
+
+def _cancel_cycle(debts: _Debts, cycle: list[StatementKey]) -> None:
+    least_minor = min(debts[debtor][creditor] for debtor, creditor in pairwise(cycle))
+    for debtor, creditor in pairwise(cycle):
+        debts[debtor][creditor] -= least_minor
+        if not debts[debtor][creditor]:
+            del debts[debtor][creditor]
