@@ -120,6 +120,10 @@ async def buy(page: Page, mill: RunningNode) -> str:
     await page.get_by_role("button", name="Order with obligation to pay").click()
     payment = page.get_by_role("region", name="One payment to The Mill")
     await expect(payment.get_by_text("Amount due: €74.97")).to_be_visible(timeout=30_000)
+    await payment.get_by_role("button", name="I have paid").click()
+    await expect(payment.get_by_text("You reported a payment of €74.97.")).to_be_visible()
+    await expect(payment).to_contain_text("€74.97, by ")
+    await check_page(page, "joint-reported")
     return await payment.get_by_text(re.compile(r"^RF\d\d ")).inner_text()
 
 
@@ -161,6 +165,9 @@ async def test_one_payment_for_three_shops(page: Page, network: ShopNetwork, mon
     await check_page(page, "joint-refund")
     await page.get_by_role("button", name="Record refund").click()
     await wait_for_sale(hardware, "paid")
+    async with asyncio.timeout(30):
+        while not any("The shop that you paid sent" in get_text(email) for email in await take_emails(mill)):  # noqa: ASYNC110 - another node's work
+            await asyncio.sleep(0.1)
     for shop, sale in zip(network.nodes, sales, strict=True):
         await shop.node.execute(SubmitOrderAction(order=sale, action="shipment", data={"status": "delivered"}))
         await shop.node.execute(SubmitOrderAction(order=sale, action="invoice"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from collections import Counter
 from contextlib import closing, suppress
+from datetime import UTC, timedelta
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -12,6 +13,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import to_date
 from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, IssueMissingDocuments
 from coopnode.modules.joint_payments import rpc_schemas as schemas
 from tests.modules.books.bookkeeping import set_time
@@ -51,7 +53,10 @@ class CollectingHistory:
 
     def move(self, cart: JointCart, amount_minor: int) -> None:
         request = schemas.RecordJointPayment if amount_minor > 0 else schemas.RefundJointPayment
-        self.coop.run("bert", request, reference=cart.reference, amount=f"{abs(amount_minor) / 100:.2f}")
+        day = to_date(self.coop.env.net["bert"].context.env.now_ms(), UTC) - timedelta(
+            days=self.rng.choice((0, 0, 1, 5))
+        )
+        self.coop.run("bert", request, reference=cart.reference, date=str(day), amount=f"{abs(amount_minor) / 100:.2f}")
         self.paid_minor += amount_minor
 
     def change(self, cart: JointCart) -> None:

@@ -40,7 +40,7 @@ from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.orders import hooks
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderRow, OrderTable
-from coopnode.shop.payments import status, views
+from coopnode.shop.payments import joint, status, views
 
 
 @hooks.order_changed.implement
@@ -95,12 +95,15 @@ def _iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccoun
         yield build(tables.REMITTANCE, event, event.body["amount_minor"])
 
 
-def index_payment(tx: Transaction, payment_id: bytes, payment: OrderState) -> None:
+def index_payment(tx: Transaction, payment_id: bytes, payment: OrderState, *, needs_follow_up: bool) -> None:
     """Store a joint payment where bank imports and lists find it, and its money for the books."""
     if payment.placement is None:
         return
     reference = views.get_payment_reference(payment)
     payment_status = status.get_payment_status(payment)
+    next_action = OrderEventKind.CONFIRM_PAYMENT.value if needs_follow_up else ""
+    if payment_status == "refund_due" or payment.foreign_balances:
+        next_action = OrderEventKind.REFUND.value
     row = OrderRow(
         thread_id=payment_id,
         side=COLLECTOR_SIDE,
@@ -110,11 +113,12 @@ def index_payment(tx: Transaction, payment_id: bytes, payment: OrderState) -> No
         title=", ".join(dict.fromkeys(line.quoted["title"] for line in payment.lines)),
         total_minor=payment.total.total_minor,
         currency=payment.currency,
-        next_action=OrderEventKind.REFUND.value if payment_status == "refund_due" else "",
+        next_action=next_action,
         created_at_ms=payment.history[0].message.sent_at_ms,
         updated_at_ms=payment.history[-1].message.sent_at_ms,
         for_guest=True,
         payment_status=payment_status,
+        payment_due_ms=joint.get_due_ms(tx, payment),
         payment_reference=reference,
     )
     tx.table(OrderTable).save(row)
@@ -127,6 +131,8 @@ def _iter_payments(row: OrderRow, payment: OrderState) -> Iterator[CollectedAmou
     events = status.iter_events(payment, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
     for transaction, event in zip(views.list_transactions(payment), events, strict=True):
         key = transaction.payment_id or str(transaction.amount.minor)  # It stays the same after a restore.
+        if transaction.amount.currency != payment.currency and not transaction.payment_id:
+            key += transaction.amount.currency
         counts[key] += 1
         yield CollectedAmountRow(
             row.thread_id,

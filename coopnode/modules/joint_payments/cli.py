@@ -59,6 +59,10 @@ def _print_payment(view: schemas.JointPaymentView) -> None:
     output.print_table(("seller", "order", "status", ">amount", ">collected"), rows)
     remark = ", which is due as a refund" if balance.minor < 0 else ""
     output.print_line(f"Paid: {view.joint.paid.text}. Balance: {balance.text}{remark}.")
+    for held in view.joint.payment.other_currencies:
+        output.print_line(f"{held.text} is due back. Record that with `refund --currency {held.currency}`.")
+    if view.follow_up:
+        output.print_line(view.follow_up)
     if view.stripe and view.stripe.pending_refund:
         output.print_line(f"Stripe is refunding {view.stripe.pending_refund.text}.")
     if view.is_incomplete:

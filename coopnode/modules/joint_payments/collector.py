@@ -10,8 +10,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import NOBODY_COLLECTS, books
-from coopnode.modules.joint_payments.receipts import PaymentShare, find_oldest_funds, list_receipts, plan_receipt
+from coopnode.modules.joint_payments.receipts import PaymentShare, find_oldest_funds, list_given_receipts, plan_receipt
 from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
@@ -81,8 +83,8 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     """Index a joint payment, and take the next step that its orders and its money call for."""
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
-    books.index_payment(tx, payment_id, payment)
     covered = list(iter_covered_orders(tx, payment_id))
+    books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
         tx.table(OrderTable).defer(payment_id, mailbox.context.env.now_ms())
         return
@@ -97,7 +99,8 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     for body in (*_iter_revision(mailbox, payment_id, payment, covered), *_iter_lost_transactions(payment, covered)):
         if _try_send(mailbox, payment, OrderSide.SELLER, body):
             return
-    _send_receipt(mailbox, payment, covered)
+    if not _forward_report(mailbox, payment, covered):
+        _send_receipt(mailbox, payment, covered)
 
 
 def iter_covered_orders(tx: Transaction, payment_id: bytes) -> Iterator[CoveredOrder]:
@@ -110,6 +113,22 @@ def iter_covered_orders(tx: Transaction, payment_id: bytes) -> Iterator[CoveredO
         if thread.has_gaps or thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE:
             share = share._replace(takes_receipts=False)
         yield CoveredOrder(row.thread_id, order, share)
+
+
+def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Message | None:
+    """Return why the collector has to look after an open payment, or None if they can wait for it."""
+    if payment.payment_method is None or payment.balance_due_minor <= 0 or not covered:
+        return None
+    if payment.reported_paid_minor > payment.paid_minor:
+        amount = format_money(payment.reported_paid_minor, payment.currency)
+        return Message("The customer reported a payment of {amount}.", amount=amount)
+    has_fallen_back = payment.payment_method["name"] != (covered[0].order.request or {})["joint_payment"]["method"]
+    own_orders = (row.order for row in covered if row.order.seller == payment.seller and not get_carrier_id(row.order))
+    if has_fallen_back or (status.is_paid_in_person(payment) and any(map(status.have_goods_left, own_orders))):
+        return Message(
+            "Nobody has collected this payment in person. Record it if you have the money, or contact the buyer."
+        )
+    return None
 
 
 def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
@@ -262,26 +281,51 @@ def _send_receipt(mailbox: MessageBox, payment: OrderState, covered: Sequence[Co
         return
     index, total_minor = planned
     order = covered[index].order
-    if total_minor > order.receipt_minor:
-        counted_minor = sum(row.share.receipt_minor for row in covered)
-        position, free_minor = find_oldest_funds([row.amount_minor for row in transactions], counted_minor)
-        total_minor = min(total_minor, order.receipt_minor + free_minor)
-        # Money that moves between orders reaches the second no sooner than it leaves the first.
-        freed_ms = [
-            receipt.paid_ms for row in covered for receipt in list_receipts(row.order) if receipt.amount_minor < 0
-        ]
-        paid_ms = max([transactions[position].paid_ms, *freed_ms])
-    elif transactions[-1].amount_minor < 0:
-        paid_ms = transactions[-1].paid_ms
-    else:
-        paid_ms = mailbox.context.env.now_ms()
     body: EventBody = {
         "event": OrderEventKind.PAYMENT_RECEIPT.value,
         "total_minor": total_minor,
-        "paid_ms": paid_ms,
         "transactions": [list(row) for row in transactions[:MAX_RECEIPT_TRANSACTIONS]],
     }
+    movements = [(row.paid_ms, row.amount_minor) for row in transactions] + list(_iter_receipt_movements(covered))
+    if total_minor > order.receipt_minor:
+        body["paid_ms"], free_minor = find_oldest_funds(movements)
+        body["total_minor"] = min(total_minor, order.receipt_minor + free_minor)
+    elif sum(minor for _, minor in movements) < 0 or _has_just_refunded(payment):
+        refunds_ms = [row.paid_ms for row in transactions if row.amount_minor < 0] or [mailbox.context.env.now_ms()]
+        body["paid_ms"] = refunds_ms[-1]
+    else:
+        body["paid_ms"] = mailbox.context.env.now_ms()
+        body["offset"] = True
     _try_send(mailbox, order, OrderSide.BUYER, body)
+
+
+def _iter_receipt_movements(covered: Sequence[CoveredOrder]) -> Iterator[tuple[int, int]]:
+    for _, order, share in covered:
+        if share.receipt_minor == order.receipt_minor:  # The receipts of a rejected order are void.
+            yield from ((receipt.paid_ms, -receipt.amount_minor) for receipt in list_given_receipts(order))
+
+
+def _has_just_refunded(payment: OrderState) -> bool:
+    """Return whether money has gone back to the buyer since the orders last changed, which revises the quote."""
+    *_, last = status.iter_events(payment, OrderEventKind.QUOTE, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    return last.kind is not OrderEventKind.QUOTE and payment.payments[-1].amount_minor < 0
+
+
+def _forward_report(mailbox: MessageBox, payment: OrderState, covered: Sequence[CoveredOrder]) -> bool:
+    """Tell the next seller that the buyer has reported the payment, so that the order expires later."""
+    if payment.reported_paid_minor <= payment.paid_minor:
+        return False
+    for _, order, share in covered:
+        is_unpaid = share.takes_receipts and share.claim_minor > 0 and not share.receipt_minor
+        body = {"event": OrderEventKind.REPORT_PAYMENT.value, "amount_minor": share.claim_minor}
+        if (
+            is_unpaid
+            and order.number
+            and not order.reported_paid_minor
+            and _try_send(mailbox, order, OrderSide.BUYER, body)
+        ):
+            return True
+    return False
 
 
 def _try_send(mailbox: MessageBox, order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:

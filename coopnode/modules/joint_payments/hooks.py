@@ -29,6 +29,8 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
-    """Count the buyers who are owed money."""
-    count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True))
-    yield hooks.MemberTask(_("Joint payments to refund"), count, "/admin/payments/joint", "payments:read")
+    """Count the buyers who are owed money, and the open payments that will not settle by themselves."""
+    titles = {("refund_due",): _("Joint payments to refund"), OPEN_STATUSES: _("Joint payments to follow up")}
+    for statuses, title in titles.items():
+        count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True, payment_statuses=statuses))
+        yield hooks.MemberTask(title, count, "/admin/payments/joint", "payments:read")

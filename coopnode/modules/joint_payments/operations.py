@@ -19,6 +19,7 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import operations as orders
@@ -81,7 +82,7 @@ def _resolve_other_member(tx: Transaction, context: NodeContext, text: str) -> b
 def list_payments(
     tx: Transaction, context: NodeContext, request: schemas.ListJointPayments
 ) -> schemas.JointPaymentList:
-    """Return the accounts and a page of payments, starting with those that are due a refund."""
+    """Return the accounts and a page of payments, starting with those that need attention."""
     text = next(iter(find_payment_references(request.query)), request.query.strip())
     order_filter = OrderFilter(COLLECTOR_SIDE, text=text)
     offset = (min(max(request.page, 1), _MAX_PAGE) - 1) * schemas.PAGE_SIZE
@@ -90,8 +91,9 @@ def list_payments(
             row.number,
             row.title,
             PriceSchema.from_minor(row.total_minor, row.currency),
-            row.payment_status,
+            status.mark_overdue(row.payment_status, row.payment_due_ms, context.env.now_ms()),
             row.created_at_ms,
+            needs_follow_up=bool(row.next_action) and row.payment_status in status.OPEN_STATUSES,
         )
         for row in tx.table(OrderTable).search(order_filter, schemas.PAGE_SIZE, offset)
     ]
@@ -120,11 +122,14 @@ def refund_payment(
     """Record a refund, or have the payment provider make it."""
     payment_id = _find_payment(tx, request.reference)
     view = views.build_payment(tx, context, payment_id)
-    if view.is_incomplete and not request.amount.strip():
+    currency = request.currency.strip().upper()
+    if currency not in ("", view.joint.paid.currency):
+        _record(MessageBox(tx, context), payment_id, OrderEventKind.REFUND, request, foreign_currency=currency)
+    elif view.is_incomplete and not request.amount.strip():
         raise InvalidInputError(
             "An order of this payment is missing since a restore, so less may be due. Enter the amount."
         )
-    if view.stripe and view.stripe.refundable.minor and not request.method:
+    elif view.stripe and view.stripe.refundable.minor and not request.method:
         amount = request.amount.strip()
         amount_minor = parse_price_input(amount, view.joint.paid.currency, "amount") if amount else None
         refund_card_payment(tx, context, RefundCardPayment(payment_id.hex(), amount_minor, request.expected_version))
@@ -138,6 +143,7 @@ def _record(
     payment_id: bytes,
     kind: OrderEventKind,
     request: schemas.RecordJointPayment | schemas.RefundJointPayment,
+    foreign_currency: str = "",
 ) -> None:
     require_recovered(mailbox)
     payment = orders.load_order(mailbox.tx, payment_id)
@@ -149,9 +155,23 @@ def _record(
         raise InvalidInputError("Say how the money moved: {choices}.", choices=choices).for_field("method")
     paid_ms = parse_payment_time(request.date, mailbox.context.env.now_ms(), mailbox.context.config.zone)
     fields: dict[str, object] = {"method": method, "paid_ms": paid_ms}
-    if request.amount.strip():
+    if foreign_currency:
+        fields |= {
+            "currency": foreign_currency,
+            "amount_minor": _parse_foreign_refund(payment, request.amount, foreign_currency),
+        }
+    elif request.amount.strip():
         fields["amount_minor"] = _parse_amount(request.amount, payment.currency, MAX_PRICE_MINOR)
     orders.send_order_event(mailbox, payment_id, OrderSide.SELLER, kind, fields, keep_price=True)
+
+
+def _parse_foreign_refund(payment: OrderState, text: str, currency: str) -> int:
+    held_minor = payment.foreign_balances.get(currency)
+    if not held_minor:
+        raise InvalidInputError(
+            "No refund is due in {currency}. Check the currency.", currency=truncate_input(currency)
+        )
+    return _parse_amount(text, currency, held_minor) if text.strip() else held_minor
 
 
 def _find_payment(tx: Transaction, text: str) -> bytes:

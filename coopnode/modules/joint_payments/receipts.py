@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from itertools import accumulate
 from typing import NamedTuple
 
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
-from coopnode.shop.payments.status import iter_events
+from coopnode.shop.payments.status import get_receipt_id, iter_events
 
 MAX_BACKDATING_MS = 366 * DAY_MS
 
 
 class CountedReceipt(NamedTuple):
-    """A change of what was collected for an accepted order."""
+    """A change of what was collected for an order."""
 
     payment_id: str
     amount_minor: int
@@ -36,13 +36,17 @@ class PaymentShare(NamedTuple):
 
 def list_receipts(order: OrderState) -> list[CountedReceipt]:
     """Return the receipts that count, oldest first. They add up to the order's `collected_minor`."""
+    return list_given_receipts(order) if order.number else []
+
+
+def list_given_receipts(order: OrderState) -> list[CountedReceipt]:
+    """Return the receipts that count once the order is accepted, oldest first."""
     receipts: list[CountedReceipt] = []
-    for event in iter_events(order, OrderEventKind.QUOTE, OrderEventKind.PAYMENT_RECEIPT) if order.number else ():
+    for event in iter_events(order, OrderEventKind.QUOTE, OrderEventKind.PAYMENT_RECEIPT):
         if event.kind is OrderEventKind.QUOTE:
             receipts.clear()
         elif amount_minor := event.body["total_minor"] - sum(receipt.amount_minor for receipt in receipts):
-            payment_id = RECEIPT_ID_PREFIX + event.message.message_id.hex()[:16]
-            receipts.append(CountedReceipt(payment_id, amount_minor, get_paid_ms(event), event))
+            receipts.append(CountedReceipt(get_receipt_id(event), amount_minor, get_paid_ms(event), event))
     return receipts
 
 
@@ -68,11 +72,16 @@ def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, 
     return None
 
 
-def find_oldest_funds(amounts_minor: Sequence[int], counted_minor: int) -> tuple[int, int]:
-    """Return the index of the first payment that receipts and refunds have not used up, and what is left of it.
+def find_oldest_funds(movements: Iterable[tuple[int, int]]) -> tuple[int, int]:
+    """Return the time since which the collector has held money that no receipt counts, and how much throughout.
 
-    *amounts_minor* are the payments and, negative, the refunds. Their sum must exceed *counted_minor*.
+    *movements* are the times and amounts of the payments and, negated, of the refunds and receipts, in any order.
+    Their sum must be positive.
     """
-    balances = list(accumulate(amounts_minor))
-    first = 1 + max((index for index, minor in enumerate(balances) if minor <= counted_minor), default=-1)
-    return first, min(balances[first:]) - counted_minor
+    changes = Counter[int]()
+    for at_ms, amount_minor in movements:
+        changes[at_ms] += amount_minor
+    times_ms = sorted(changes)
+    balances = list(accumulate(changes[at_ms] for at_ms in times_ms))
+    first = 1 + max((index for index, minor in enumerate(balances) if minor <= 0), default=-1)
+    return times_ms[first], min(balances[first:])

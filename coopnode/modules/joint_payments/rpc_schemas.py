@@ -47,6 +47,7 @@ class JointPaymentSummary(Struct):
     total: PriceSchema
     status: str
     created_at_ms: int
+    needs_follow_up: bool
 
 
 class JointPaymentList(Struct):
@@ -76,6 +77,8 @@ class JointPaymentView(Struct):
     orders: list[CoveredOrderView]
     is_incomplete: bool
     """Whether a restore has lost an order that its seller has not returned."""
+    follow_up: str
+    """What the collector has to look after, or ""."""
     stripe: StripeOrderStatus | None
     version: int
 
@@ -151,6 +154,7 @@ class RefundJointPayment(RpcRequest[JointPaymentView], tag="joint_payment.refund
     permission = Permission.PAYMENTS_WRITE
     reference: str
     amount: Annotated[str, Option("Default: the refund that is due. The buyer owes you any excess again.")] = ""
+    currency: Annotated[str, Option("For money that arrived in another currency.", kind="currency")] = ""
     method: Annotated[str, Option("Default: as the buyer chose.", choices=MANUAL_METHODS)] = ""
     date: _Day = ""
     expected_version: int | None = None

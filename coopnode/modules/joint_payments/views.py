@@ -6,7 +6,7 @@ from functools import partial
 
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.collector import iter_covered_orders
+from coopnode.modules.joint_payments.collector import find_follow_up, iter_covered_orders
 from coopnode.modules.joint_payments.rpc_schemas import CollectingAccountView, CoveredOrderView, JointPaymentView
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -63,8 +63,9 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
     contacts = (", ".join(filter(None, (row.name, row.email, row.phone))) for row in customers)
     known_count = len(tx.table(CollectingTable).list_by_payment(payment_id))
     provider = providers.find_order_provider(payment)
+    follow_up = find_follow_up(payment, covered)
     return JointPaymentView(
-        joint=build_joint_payment_view(payment, catalog.get_member_name(context.member_id), context.env.now_ms()),
+        joint=build_joint_payment_view(tx, payment, catalog.get_member_name(context.member_id), context.env.now_ms()),
         customer=next(filter(None, contacts), ""),
         orders=[
             CoveredOrderView(
@@ -77,6 +78,7 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
             for _, order, share in covered
         ],
         is_incomplete=any((row.order.request or {})["joint_payment"]["order_count"] > known_count for row in covered),
+        follow_up=follow_up.translate() if follow_up else "",
         stripe=None if provider is None else provider.build_status(tx, payment_id, payment),
         version=get_order_version(payment),
     )

@@ -486,7 +486,7 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.PAYMENT_RECEIPT: (
         {"paid_ms": _MS, "total_minor": _MINOR},
-        {"transactions": validation.array(_TRANSACTION, 0, MAX_RECEIPT_TRANSACTIONS)},
+        {"offset": validation.boolean, "transactions": validation.array(_TRANSACTION, 0, MAX_RECEIPT_TRANSACTIONS)},
     ),
     OrderEventKind.CONFIRM_REMITTANCE: (_REMITTANCE_FIELDS, {}),
     OrderEventKind.CONFIRM_REPAYMENT: (_REMITTANCE_FIELDS, {}),

@@ -403,7 +403,8 @@ def submit_buyer_event(
     unseen. For a company, what can raise the price needs a signed-in *user_id* who may accept it. Raises NodeError.
     """
     mailbox = MessageBox(tx, context)
-    if kind is OrderEventKind.REQUEST_PAYMENT_LINK:
+    # A joint payment is reported only in full, so that nobody can use up its messages.
+    if kind is OrderEventKind.REQUEST_PAYMENT_LINK or (kind is OrderEventKind.REPORT_PAYMENT and not fields):
         payable_id = get_payable_id(tx, context, access_token, thread_id, guests_only=guests_only)
         _check_turn(order_operations.load_order(tx, payable_id))
         order_operations.send_order_event(mailbox, payable_id, OrderSide.BUYER, kind, fields)

@@ -34,7 +34,12 @@ from coopnode.shop.notifications.tables.notifications import NotificationRow
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
-from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, get_next_action_label, get_status_label
+from coopnode.shop.orders.descriptions import (
+    COLLECTOR_REFUND_EVENT,
+    GOODS_STAY_ORDERED,
+    get_next_action_label,
+    get_status_label,
+)
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
@@ -98,7 +103,9 @@ def build_update(
             is_said_by_title = event.kind is OrderEventKind.COMMENT or title != summary
             description = "" if is_said_by_title else view.description
             quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
-            sections.append(EmailSection(lines=[description, *_describe_details(order, event)], quote=quote))
+            sections.append(
+                EmailSection(lines=[description, *_describe_details(order, event, notice.event_kind)], quote=quote)
+            )
     if order.pending_amendment is not None:
         sections.append(_build_proposal(order.pending_amendment, order.currency))
     if order.side == OrderSide.SELLER:
@@ -135,8 +142,12 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
 
 
-def _describe_details(order: OrderView, event: OrderEvent) -> Iterator[str]:
-    if event.kind is OrderEventKind.REFUND and event.body["amount_minor"] > 0:
+def _describe_details(order: OrderView, event: OrderEvent, notice_kind: str) -> Iterator[str]:
+    if notice_kind == COLLECTOR_REFUND_EVENT and (joint := order.joint_payment):
+        methods = (row.method for row in reversed(joint.payment.transactions) if row.amount.minor < 0)
+        yield format_row(_("Joint payment"), joint.member_name)
+        yield payment_views.describe_refund_route(joint.payment, next(methods, ""))
+    elif notice_kind == OrderEventKind.REFUND and event.body["amount_minor"] > 0:
         yield payment_views.describe_refund_route(order.payment, event.body.get("method", ""))
     elif event.kind is OrderEventKind.SHIPMENT:
         body = event.body

@@ -21,13 +21,17 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.shop.orders.loading import get_carrier_id
-from coopnode.shop.payments.status import is_entered_by_seller
+from coopnode.shop.payments.status import find_receipt, is_entered_by_seller, is_offset
 from coopnode.shop.shipping.order_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
+COLLECTOR_REFUND_EVENT = "collector_refund"
+"""Pseudo event for a refund out of a joint payment."""
+OFFSET_EVENT = "offset"
+"""Pseudo event for money that has moved to other orders of a joint payment."""
 _ = i18n._
 ngettext = i18n.ngettext
 GOODS_STAY_ORDERED = Message(
@@ -92,6 +96,12 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
                 "{name} corrected your details in {order}.", name=name, order=order
             ),
             OrderEventKind.REFUND: Message("{name} sent you a refund for {order}.", name=name, order=order),
+            COLLECTOR_REFUND_EVENT: Message(
+                "The shop that you paid sent you a refund for {order} at {name}.", name=name, order=order
+            ),
+            OFFSET_EVENT: Message(
+                "The credit for {order} at {name} now counts toward your other orders.", name=name, order=order
+            ),
             OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}.", name=name, order=order),
             OrderEventKind.INVOICE: Message("{name} sent you the invoice for {order}.", name=name, order=order),
             OrderEventKind.COMMENT: Message("{name} sent you a message about {order}.", name=name, order=order),
@@ -218,7 +228,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.PAYMENT_RECEIPT | OrderEventKind.CONFIRM_REMITTANCE | OrderEventKind.CONFIRM_REPAYMENT:
             return _describe_collecting(order, event)
         case OrderEventKind.REFUND:
-            return _("Refunded {amount}", amount=_format_payment(order, body))
+            return _describe_refund(order, event)
         case OrderEventKind.COMMENT if day := get_new_day(event):
             return _("Moved to {day}", day=i18n.format_day(day))
         case OrderEventKind.PAYMENT_LINK:
@@ -307,6 +317,15 @@ def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
         hidden_count = len(items) - _MAX_TITLES
         items[_MAX_TITLES:] = [ngettext("{number} more", "{number} more", hidden_count)]
     return ", ".join(items)
+
+
+def _describe_refund(order: OrderState, event: OrderEvent) -> str:
+    amount = _format_payment(order, event.body)
+    if is_offset(order, event):
+        return _("{amount} moved to other orders of the joint payment", amount=amount)
+    if find_receipt(order, event):
+        return _("The collecting shop has refunded {amount}", amount=amount)
+    return _("Refunded {amount}", amount=amount)
 
 
 def _describe_collecting(order: OrderState, event: OrderEvent) -> str:

@@ -197,7 +197,7 @@ def _get_next_seller_action(order: OrderState) -> str:
         return OrderEventKind.RECEIVE_RETURN
     if order.dispute and not _has_replied_to_dispute(order):
         return OrderEventKind.COMMENT
-    if order.reported_paid_minor > order.paid_minor:
+    if order.reported_paid_minor > order.paid_minor and not order.is_collected:
         return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
     has_to_refund = payment_status.get_balance_minor(order) < 0 and not order.collected_minor  # or the collector has

@@ -13,7 +13,7 @@ from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import email_consent, email_quotas, expiry
 from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
@@ -21,9 +21,21 @@ from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, DeliveryChannel, NotificationTable
-from coopnode.shop.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
+from coopnode.shop.orders.descriptions import (
+    COLLECTOR_REFUND_EVENT,
+    EXPIRY_EVENT,
+    NOTIFIABLE_EVENTS,
+    OFFSET_EVENT,
+    PROPOSAL_EVENT,
+)
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import is_email_left_to_seller, is_entered_by_seller, iter_events
+from coopnode.shop.payments.status import (
+    find_receipt,
+    is_email_left_to_seller,
+    is_entered_by_seller,
+    is_offset,
+    iter_events,
+)
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
@@ -78,7 +90,7 @@ def queue_order_notifications(
                 channels = limit_email(tx, topic, channels, now_ms)
             elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
                 channels = limit_email(tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id)
-            kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
+            kind = _get_notice_kind(order, event)
             if event.kind in invoice_emails.BILLING_EVENTS and recipient != GUEST_SIDE and channels >= _EMAIL_ONLY:
                 address = load_confirmed_settings(tx).email or None
                 channels = channels - _EMAIL_ONLY
@@ -101,7 +113,7 @@ def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: Orde
     for event in own_events[processed_count:]:
         if event.reason is not None or event.kind not in NOTIFIABLE_EVENTS[OrderSide.BUYER]:
             continue
-        kind = EXPIRY_EVENT if expiry.is_expiry_event(event) else str(event.kind)
+        kind = _get_notice_kind(order, event)
         tx.table(NotificationTable).add(
             event.message.thread_id,
             REMOTE_GUEST_SCOPE,
@@ -110,6 +122,12 @@ def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: Orde
             _EMAIL_ONLY,
             event_id=event.message.message_id.hex(),
         )
+
+
+def _get_notice_kind(order: OrderState, event: OrderEvent) -> str:
+    if event.kind is OrderEventKind.REFUND and find_receipt(order, event):
+        return OFFSET_EVENT if is_offset(order, event) else COLLECTOR_REFUND_EVENT
+    return EXPIRY_EVENT if expiry.is_expiry_event(event) else str(event.kind)
 
 
 def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: bytes) -> None:

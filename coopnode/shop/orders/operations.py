@@ -602,6 +602,8 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
         remaining_minor = -order.balance_due_minor
     elif kind is OrderEventKind.REPORT_PAYMENT:  # payments already reported count even if unconfirmed
         remaining_minor = order.balance_due_minor + order.paid_minor - order.reported_paid_minor
+    elif payment_status.is_joint_payment(order):  # Its receipts are final, so the buyer's word is not enough.
+        remaining_minor = order.balance_due_minor
     else:
         remaining_minor = max(order.reported_paid_minor - order.paid_minor, 0) or order.balance_due_minor
     if remaining_minor <= 0 and kind is OrderEventKind.REFUND and order.foreign_balances:

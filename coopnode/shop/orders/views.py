@@ -187,7 +187,7 @@ def _build_joint_payment(
     if (payment := find_joint_payment(tx, context, order)) is None:
         return None
     name = catalog.get_member_name(context.member_id)
-    return payment_views.build_joint_payment_view(payment, name, context.env.now_ms())
+    return payment_views.build_joint_payment_view(tx, payment, name, context.env.now_ms())
 
 
 def _iter_warnings(

@@ -15,16 +15,26 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuotedPayment
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.payments.status import get_joint_payment_id
+from coopnode.shop.payments import status
 
 
 def find_joint_payment(tx: Transaction, context: NodeContext, order: OrderState) -> OrderState | None:
     """Return the joint payment that an order's buyer has chosen, if this node collects it."""
-    payment_id = get_joint_payment_id(order)
+    payment_id = status.get_joint_payment_id(order)
     if payment_id is None or get_party_member_id(order.buyer) != context.member_id:
         return None
     payment = reduce_thread(load_thread(tx, payment_id))
     return payment if payment and payment.placement else None
+
+
+def get_due_ms(tx: Transaction, payment: OrderState) -> int | None:
+    """Return the earliest due date of the orders that a joint payment has yet to pay, if they have one."""
+    if payment.balance_due_minor <= 0:
+        return None
+    orders = (reduce_thread(load_thread(tx, bytes.fromhex(line.quoted["sku"]))) for line in payment.lines)
+    return min(
+        filter(None, (status.get_due_ms(order) for order in orders if order and order.is_collected)), default=None
+    )
 
 
 @Hook

@@ -121,10 +121,13 @@ class JointPaymentOfferSchema(ApiResponse, frozen=True, kw_only=True):
 class JointPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     """One payment to this site for several orders."""
 
-    id: Annotated[str, describe_field("Takes the place of an order's ID for `request_payment_link`.")]
+    id: Annotated[
+        str, describe_field("Takes the place of an order's ID for `request_payment_link` and `report_payment`.")
+    ]
     member_name: Annotated[str, describe_field("Who collects the money.")]
     orders: Annotated[tuple[str, ...], describe_field("The IDs of the orders that it pays for.")]
     paid: Annotated[PriceSchema, describe_field("Less refunds.")]
+    reported_paid: Annotated[PriceSchema, describe_field("According to the buyer, less refunds.")]
     balance_due: Annotated[PriceSchema, describe_field("Negative if a refund is due.")]
     payment: OrderPaymentSchema
 

@@ -16,7 +16,7 @@ from coopnode.common.inputs import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party, make_party_id, make_thread_id
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.collecting import get_acknowledged_minor
+from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX, get_acknowledged_minor
 from coopnode.protocol.orders.events import (
     ORDER_MESSAGE_KIND,
     OrderEventKind,
@@ -107,6 +107,23 @@ def get_joint_payment_id(order: OrderState) -> bytes | None:
     return None if terms is None else make_thread_id(ORDER_MESSAGE_KIND, site, site, terms["subject"])
 
 
+def get_receipt_id(receipt: OrderEvent) -> str:
+    """Return the `payment_id` with which a seller acknowledges a collector's receipt."""
+    return RECEIPT_ID_PREFIX + receipt.message.message_id.hex()[:16]
+
+
+def find_receipt(order: OrderState, event: OrderEvent) -> OrderEvent | None:
+    """Return the collector's receipt that a seller's payment or refund repeats, if any."""
+    receipts = iter_events(order, OrderEventKind.PAYMENT_RECEIPT)
+    return next((receipt for receipt in receipts if get_receipt_id(receipt) == event.body.get("payment_id")), None)
+
+
+def is_offset(order: OrderState, refund: OrderEvent) -> bool:
+    """Return whether a refund went to other orders of a joint payment, and not to the buyer."""
+    receipt = find_receipt(order, refund)
+    return receipt is not None and receipt.body.get("offset", False)
+
+
 def _get_unacknowledged_minor(order: OrderState) -> int:
     """Return what receipts add to the seller's payments. They count even if the seller is offline or denies them."""
     if not order.is_collected:
@@ -151,7 +168,8 @@ def get_payment_status(order: OrderState) -> PaymentStatusName:
         return "refund_due"
     if has_paid:
         return "paid"
-    return "refunded" if order.refunded_minor else ""
+    refunds = iter_events(order, OrderEventKind.REFUND)
+    return "refunded" if order.refunded_minor and not all(is_offset(order, event) for event in refunds) else ""
 
 
 def is_awaiting_payment(order: OrderState) -> bool:

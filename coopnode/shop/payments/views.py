@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from itertools import takewhile
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.common.i18n import _, ngettext
 from coopnode.common.money import format_money
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
@@ -17,7 +18,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices import bank_details, signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers, list_account_rows
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, translate_text
-from coopnode.shop.payments import schemas, status
+from coopnode.shop.payments import joint, schemas, status
 from coopnode.shop.payments.methods import is_secure_url
 from coopnode.shop.payments.references import derive_payment_reference
 
@@ -57,15 +58,22 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
     )
 
 
-def build_joint_payment_view(payment: OrderState, collector_name: str, now_ms: int) -> schemas.JointPaymentSchema:
+def build_joint_payment_view(
+    tx: Transaction, payment: OrderState, collector_name: str, now_ms: int
+) -> schemas.JointPaymentSchema:
     """Return a joint payment with instructions for paying the rest."""
+    view = build_payment_view(payment, now_ms)
+    due_ms = joint.get_due_ms(tx, payment)
     return schemas.JointPaymentSchema(
         id=payment.history[0].message.thread_id.hex(),
         member_name=collector_name,
         orders=tuple(line.quoted["sku"] for line in payment.lines if line.quoted["unit_price_minor"]),
         paid=PriceSchema.from_minor(payment.paid_minor - payment.refunded_minor, payment.currency),
+        reported_paid=PriceSchema.from_minor(
+            max(0, payment.reported_paid_minor - payment.refunded_minor), payment.currency
+        ),
         balance_due=PriceSchema.from_minor(payment.balance_due_minor, payment.currency),
-        payment=build_payment_view(payment, now_ms),
+        payment=replace(view, due_ms=due_ms, status=status.mark_overdue(view.status, due_ms, now_ms)),
     )
 
 

@@ -296,7 +296,10 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "refund": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
     "payment_receipt": (
         {"paid_ms": MS, "total_minor": MINOR},
-        {"transactions": array_of(0, 50, tuple_of(AMOUNT, MS, text_field(0, 100), text_field(0, 255)))},
+        {
+            "offset": boolean,
+            "transactions": array_of(0, 50, tuple_of(AMOUNT, MS, text_field(0, 100), text_field(0, 255))),
+        },
     ),
     "confirm_remittance": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),
     "confirm_repayment": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),

@@ -9,13 +9,17 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.books.rpc_schemas import GetBookReport
-from coopnode.modules.joint_payments import collector, seller
+from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart import checkout
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
+from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry
+from tests.modules.bills.billing_coop import COOP_IBAN
 from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop
 from tests.modules.stripe.card_shop import CardShop
@@ -28,6 +32,11 @@ from tests.support.stripe_server import API_KEY, running_stripe
 def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
     yield (members := CollectingCoop(tmp_path))
     members.env.net.close()
+
+
+def list_tasks(coop: CollectingCoop) -> list[str]:
+    context = coop.env.net["bert"].context
+    return context.database.read(lambda tx: [title for title, count, *_ in hooks.list_tasks(tx, context) if count])
 
 
 def test_cart_covers_only_sellers_with_a_license_consent_and_room(coop: CollectingCoop) -> None:
@@ -171,6 +180,9 @@ def test_driver_collects_the_whole_cart_at_the_door(coop: CollectingCoop) -> Non
     coop.env.send_event("anna", cart.orders["anna"], "shipment")
     assert coop.env.send_event("anna", cart.orders["anna"], "invoice")["payment"]["account"] is None
     assert [stop["to_collect"]["minor"] for stop in coop.run("bert", GetDeliveryList)["stops"]] == [3_570]
+    assert not list_tasks(coop)
+    coop.env.send_event("bert", cart.orders["bert"], "shipment", status="delivered")
+    assert list_tasks(coop) == ["Joint payments to follow up"]
     coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
     assert coop.list_statuses(cart) == ["paid"] * 2
     assert ("Cash", 3_570) in coop.get_tables("bert", "2027")["payments"]
@@ -201,6 +213,9 @@ def test_treasury_pays_a_seller_only_after_the_collector_has_paid_in(coop: Colle
         coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
     with pytest.raises(InvalidInputError, match="bert has not yet paid"):
         coop.run("cara", RecordJournalEntry, kind="payout", amount="1", member="anna", period="2027-12")
+    coop.run("cara", RecordJournalEntry, kind="payment", amount="10", member="bert", period="2027-12")
+    settled = coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
+    assert (settled["amount"]["minor"], settled["withheld"]["minor"], coop.get_debt("anna")) == (881, 1_380, 1_380)
     coop.settle("2027-12")
     assert coop.get_debt("anna") == 0
 
@@ -236,5 +251,74 @@ def test_payment_at_the_door_becomes_a_transfer_when_the_driver_no_longer_comes(
     assert "can no longer pay you" in str(coop.env.send_event("bert", cart.orders["bert"], "cancel")["warnings"])
     payment = coop.view_as_buyer(cart.token)[0].joint_payment.payment
     assert (payment.method.kind, payment.amount_due.minor, bool(payment.account)) == ("transfer", 2_380, True)
+    assert list_tasks(coop) == ["Joint payments to follow up"]
     coop.import_transfer(cart, 2_380)
+    assert not list_tasks(coop)
     assert coop.list_statuses(cart)[0] == "paid"
+
+
+def test_canceling_an_invented_order_draws_no_fee_from_the_treasury(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    publish_all_accounts(coop.env.post)
+    with pytest.raises(InvalidInputError, match="anna has not yet paid"):
+        coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")
+    coop.settle("2027-12")
+    assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")["amount"]["minor"] == 119
+
+
+def test_offset_is_no_refund_and_leaves_a_late_entry_its_date(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=2)
+    coop.import_transfer(cart, 1_190)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    history = [event.description for event in coop.view_as_buyer(cart.token)[0].history]
+    assert "€11.90 moved to other orders of the joint payment" in history
+    assert coop.list_statuses(cart) == ["", "partly_paid"]
+    coop.import_transfer(cart, 1_190, "2027-11-30")
+    view = coop.view_as_buyer(cart.token)[1]
+    assert view.payment.transactions[-1].paid_ms == view.joint_payment.payment.transactions[-1].paid_ms
+
+
+def test_refund_is_the_collectors_also_while_money_waits_for_another_seller(coop: CollectingCoop) -> None:
+    coop.env.net.offline.add("anna")
+    cart = coop.check_out(anna=2, cara=1)
+    coop.import_transfer(cart, 3_570)
+    coop.env.send_event("cara", cart.orders["cara"], "cancel")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    history = [event.description for event in coop.view_as_buyer(cart.token)[1].history]
+    assert "The collecting shop has refunded €11.90" in history
+
+
+def test_foreign_currency_is_refunded_by_hand(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    payment_id = bytes.fromhex(coop.view_as_buyer(cart.token)[0].joint_payment.id)
+    yen = recording.ReportedTransaction("1", 4_000, "JPY", "transfer")
+    coop.env.post.execute(
+        "bert", lambda tx, context: recording.record_payment(MessageBox(tx, context), payment_id, yen)
+    )
+    for currency, message in (("JPY", "up to"), ("CHF", "No refund is due")):
+        with pytest.raises(InvalidInputError, match=message):
+            coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, currency=currency, amount="4001")
+    for amount in ("1000", ""):
+        assert list_tasks(coop)
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, currency="jpy", amount=amount)
+    assert (list_tasks(coop), coop.get_balance(cart)) == ([], 2_380)
+
+
+def test_reported_transfer_keeps_the_orders_longer_but_pays_nothing(coop: CollectingCoop) -> None:
+    coop.run("bert", AddPaymentMethod, method={"kind": "transfer", "name": "Bank", "iban": COOP_IBAN, "due_days": 7})
+    cart = coop.check_out("Bank", anna=1, bert=1)
+    views = coop.view_as_buyer(cart.token)
+    joint = views[0].joint_payment
+    assert joint.payment.due_ms == min(view.payment.due_ms for view in views)
+    before = coop.env.view_order("anna", cart.orders["anna"])
+    report = {"access_token": cart.token, "thread_id": joint.id, "kind": OrderEventKind.REPORT_PAYMENT, "fields": {}}
+    coop.env.post.execute("bert", checkout.submit_buyer_event, **report)
+    after = coop.env.view_order("anna", cart.orders["anna"])
+    assert after["expires_at_ms"] > before["expires_at_ms"]
+    assert (after["next_action"], coop.get_debt("anna"), list_tasks(coop)) == ("", 0, ["Joint payments to follow up"])
+    coop.env.send_event("bert", cart.orders["bert"], "cancel")
+    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
+    assert (coop.get_balance(cart), list_tasks(coop)) == (0, [])
