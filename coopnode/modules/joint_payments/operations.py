@@ -29,6 +29,7 @@ from coopnode.shop.payments import status
 from coopnode.shop.payments.operations import refund_card_payment
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
+from coopnode.shop.payments.views import list_transactions
 
 _MAX_PAGE = 10**6
 
@@ -149,6 +150,7 @@ def _record(
     payment = orders.load_order(mailbox.tx, payment_id)
     orders.check_version(payment, request.expected_version)
     chosen = "cash" if status.is_paid_in_person(payment) else status.get_method_kind(payment.payment_method or {})
+    chosen = next((row.method for row in list_transactions(payment) if row.amount.currency == foreign_currency), chosen)
     method = request.method or ("transfer" if chosen == "invoice" else chosen)
     if method not in schemas.MANUAL_METHODS:
         choices = ", ".join(schemas.MANUAL_METHODS)
