@@ -149,7 +149,7 @@ def _record(
     require_recovered(mailbox)
     payment = orders.load_order(mailbox.tx, payment_id)
     orders.check_version(payment, request.expected_version)
-    chosen = "cash" if status.is_paid_in_person(payment) else status.get_method_kind(payment.payment_method or {})
+    chosen: str = "cash" if status.is_paid_in_person(payment) else status.get_method_kind(payment.payment_method or {})
     chosen = next((row.method for row in list_transactions(payment) if row.amount.currency == foreign_currency), chosen)
     method = request.method or ("transfer" if chosen == "invoice" else chosen)
     if method not in schemas.MANUAL_METHODS:

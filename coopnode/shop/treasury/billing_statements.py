@@ -84,8 +84,8 @@ def load_funding(
     fee_refunds = +Counter({key: row.fee_paid_minor - row.fee_minor for key, row in run.statements.items()})
     if fee_refunds:  # A return credits its fee even if that was never paid.
         books = CoopBooks(tx, context)
-        earlier = books.build_statements(AccountingPeriod(0, period.first - 1)).statements
-        overall = books.build_statements(AccountingPeriod(0, MAX_MONTH)).statements
+        earlier = books.sum_statements(AccountingPeriod(0, period.first - 1))
+        overall = books.sum_statements(AccountingPeriod(0, MAX_MONTH))
         for key, credit_minor in fee_refunds.items():
             before = earlier.get(key, MemberStatement())
             arrears_minor = max(0, before.fee_minor - before.fee_paid_minor)
