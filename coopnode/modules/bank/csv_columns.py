@@ -96,6 +96,12 @@ def split_amount(text: str) -> tuple[int, str, str]:
     return (-1 if any(mark[0] in "-−–(DS" for mark in marks) else len(marks[:1])), match[2].strip(), unit
 
 
+def names_direction(text: str) -> bool:
+    """Return whether an amount has a mark such as "CR", which unlike a sign means the same on every statement."""
+    match = _AMOUNT.fullmatch(re.sub(r"[\s\ufffd’]", " ", text[:MAX_AMOUNT_CHARS]))
+    return match is not None and any(map(str.isalpha, _SIGN_MARK.findall(f"{match[1]} {match[3]}|")))
+
+
 def parse_hundredths(text: str) -> int | None:
     """Return an amount in any notation, 0 for a blank, or None. Good for comparing columns, not for booking."""
     sign, digits, _ = split_amount(text)

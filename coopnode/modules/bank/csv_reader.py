@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
-from coopnode.modules.bank.csv_rows import DATE_ORDER, NO_SIGNS, SIGNS, StatementRows, find_noted_currencies
+from coopnode.modules.bank.csv_rows import DATE_ORDER, NO_SIGNS, SIGNS, SOME_SIGNS, StatementRows, find_noted_currencies
 from coopnode.modules.bank.csv_suggestions import propose_recipe
 from coopnode.modules.bank.csv_table import MAX_SAMPLE_ROWS, open_table
 from coopnode.modules.bank.models import BankStatement, join_texts
@@ -47,7 +47,7 @@ class CsvLayoutError(InvalidInputError):
     def __init__(self, reason: ParseError, table: CorrectedTable) -> None:
         super().__init__(Message("Nothing was imported: {reason}.", reason=reason))
         rows = [row.cells for row in islice(table.iter_body(), MAX_SAMPLE_ROWS)]
-        self.lacks_signs = reason.message.id == NO_SIGNS.id
+        self.lacks_signs = reason.message.id in (NO_SIGNS.id, SOME_SIGNS.id)
         self.columns: list[tuple[str, str]] = []
         """Each column's heading with its first value, and its field."""
         for index, name in enumerate(table.header):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import cached_property
 from itertools import takewhile
 
 from msgspec import Struct
@@ -31,6 +32,7 @@ SIGNS = Setting("signs", Message("Positive amounts are"), {"in": Message("Money 
 NO_SIGNS = Message(
     "no amount has a sign; choose the column that marks credits and debits, or what positive amounts are"
 )
+SOME_SIGNS = Message("only some amounts have a sign; choose what the others are")
 _CREDIT_MARK = Setting("credit_mark", Message("Mark for money in"), {}, is_doubtful=True)
 _MAX_TEXT_CHARS = 2_000
 _PENDING = Message("Not booked yet")
@@ -184,7 +186,9 @@ class StatementRows:
         return {mark: 1 if f"={mark}" == chosen else -1 for mark in marks}
 
     def _choose_signs(self, *, is_proven: bool) -> None:
-        if "amount" not in self._indexes or "direction" in self._indexes or not self._bookings:
+        if "amount" not in self._indexes or "direction" in self._indexes:
+            return
+        if not self._bookings and SIGNS.name not in self._chosen:  # A choice that refuses all rows can be changed.
             return
         signs = [split_amount(self._get(row, "amount"))[0] for row in self._transactions]
         if 2 * signs.count(-1) < len(signs) and re.search(r"\bcard\b", " ".join(self._table.columns)):
@@ -193,7 +197,11 @@ class StatementRows:
         else:
             is_clear = is_proven or -1 in signs or all(signs)
             question = NO_SIGNS
-        self._offer(replace(SIGNS, default="in" if is_clear else "", is_doubtful=not is_clear), question)
+        setting = SIGNS
+        if self._signs == {0, 1}:
+            setting = replace(SIGNS, label=Message("Amounts without a sign are"))
+            question = SOME_SIGNS
+        self._offer(replace(setting, default="in" if is_clear else "", is_doubtful=not is_clear), question)
 
     # Rows
 
@@ -259,13 +267,44 @@ class StatementRows:
             return credit - abs(debit)  # banks differ in whether debits have a minus sign
         amount = self._parse_amount(row, "amount", currency)
         if "direction" not in self._indexes:
-            return -amount if self._chosen.get(SIGNS.name) == "out" else amount
+            return self._apply_chosen_sign(row, amount) if SIGNS.name in self._chosen else amount
         self._field = "direction"
         if not (sign := self._marks.get(mark := self._get(row, "direction"))):
             raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
         if sign > 0 > amount:
             raise ParseError("a credit has a negative amount")
         return sign * abs(amount)
+
+    def _apply_chosen_sign(self, row: RawRow, amount: int) -> int:
+        """Apply the choice for the whole file, but never against what the row itself says."""
+        text = self._get(row, "amount")
+        if self._chosen[SIGNS.name] == "out" and not csv_columns.names_direction(text):
+            if split_amount(text)[0] <= 0 or self._signs == {-1, 1}:
+                amount = -amount
+            elif self._signs != {0, 1}:  # Among amounts without a sign, a plus marks money in.
+                raise ParseError("'{text}' could be money in or out; add CR or DR to it", text=truncate_input(text))
+        for index in self._unread_marks:
+            if parse_sign(mark := "".join(row.cells[index : index + 1])) * amount < 0:
+                raise ParseError(
+                    "'{text}' contradicts the sign; choose what its column holds", text=truncate_input(mark)
+                )
+        return amount
+
+    @cached_property
+    def _signs(self) -> set[int]:
+        """The signs that the amounts are written with, and 0 if any has none."""
+        amounts = (split_amount(self._get(row, "amount")) for row in self._transactions)
+        return {sign for sign, digits, _ in amounts if digits.strip("0.,")}
+
+    @cached_property
+    def _unread_marks(self) -> list[int]:
+        """The columns that have nothing but credit or debit marks, in a file that has no minus signs to go by."""
+        return [
+            index
+            for index, column in enumerate(() if -1 in self._signs else self._table.columns)
+            if self._table.recipe.fields.get(column, "") in ("", "text")
+            and all(parse_sign(cell) for row in self._transactions for cell in row.cells[index : index + 1] if cell)
+        ]
 
     def _parse_amount(self, row: RawRow, field: str, currency: str) -> int:
         self._field = field

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from coopnode.common.data_dir import DataDirectory
 from coopnode.modules.bank.csv_grid import StatementTarget
 from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
@@ -54,3 +56,23 @@ def test_each_currency_has_its_own_balance(tmp_path: Path) -> None:
     assert "off by 1.00 HKD" in str(view.findings.questions[0])
     view = grid.correct({"step": "edit", "rows": "4", "column": "1", "text": "-3.00"})
     assert "add up from 8.00 HKD to 4.00 HKD" in str(view.findings.notes[0])
+
+
+@pytest.mark.parametrize(
+    ("cells", "expected"),
+    [
+        (["£5.00;", "+ £1,100.00;CR"], ["-5.00 GBP", "1100.00 GBP"]),
+        (["5.00;", "6.00 CR;", "7.00 DR;"], ["-5.00 GBP", "6.00 GBP", "-7.00 GBP"]),
+        (["+5.00;", "-6.00;"], ["-5.00 GBP", "6.00 GBP"]),
+        (["+5.00;"], ["refused"]),
+        (["5.00;", "6.00;CR"], ["-5.00 GBP", "refused"]),
+        (["5.00;", "+6.00;", "-7.00;"], ["-5.00 GBP", "refused", "7.00 GBP"]),
+    ],
+)
+def test_chosen_sign_never_overrules_a_row(tmp_path: Path, cells: list[str], expected: list[str]) -> None:
+    data_dir = DataDirectory(tmp_path)
+    text = "\n2027-01-14;Shop;".join(["Date;Memo;Amount;", *cells])
+    grid = GridSession(data_dir, StatementTarget(data_dir.columns, "GBP", "Europe/London"), text.encode())
+    view = grid.correct({"setting-signs": "out"})
+    outcomes = view.target.check(view.table, view.findings)
+    assert [next(iter(outcome.details), outcome.status) for outcome in outcomes] == expected

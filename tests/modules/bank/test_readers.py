@@ -172,7 +172,7 @@ def test_ambiguous_csv_is_asked_about(data: str, question: str, answer: dict[str
     [
         ("2027-01-02,a,-12,50", "in line 2, there are more values than columns"),
         ("2027-01-02,a,-1\nTotal,,-1", "in line 3, 'Total' is not a date"),
-        ("2027-01-02,a,5.00\n2027-01-02,b,+7.00", "no amount has a sign"),
+        ("2027-01-02,a,5.00\n2027-01-02,b,+7.00", "only some amounts have a sign"),
         ("2027-01-02,DEBIT,5.00\n2027-01-02,CREDIT,-7.00", "a credit has a negative amount"),
         ("2027-01-02,a,-1 USD\n2027-01-02,a,-1", "may not be in EUR"),
     ],
