@@ -9,6 +9,7 @@ from playwright.async_api import Page, expect
 from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.modules.trade_accounts.contract_shop import shop
+from tests.support.spreadsheets import edit_ods, write_ods
 from tests.support.web_harness import RunningNode
 
 __all__ = ["shop"]
@@ -55,3 +56,24 @@ async def test_groups_are_corrected_whole(page: Page, shop: RunningNode, tmp_pat
     await expect(page.get_by_text("Ready: 3")).to_be_visible()
     await page.get_by_role("button", name="Skip these rows").click()
     await expect(page.get_by_text("Ready: 2")).to_be_visible()
+
+
+async def test_hidden_row_is_included_and_told_apart(page: Page, shop: RunningNode, tmp_path: Path) -> None:
+    rows: list[tuple[str | float, ...]] = [
+        ("Name", "Price", "Glaze", "Use"),
+        ("Tile", 2, "red", "wall"),
+        ("Tile", 3, "blue", "floor"),
+    ]
+    file = write_ods(tmp_path / "list.ods", rows)
+    edit_ods(file, "<table:table-row>", '<table:table-row table:visibility="collapse">')
+    await log_in(page, shop)
+    await page.goto(f"{shop.url}/admin/stock/import")
+    await page.get_by_label("Product file").set_input_files(file)
+    await page.get_by_role("button", name="Import", exact=True).click()
+    await expect(page.get_by_text("Hidden rows left out: 1")).to_be_visible()
+    await page.get_by_role("button", name="Include them").click()
+    table = page.get_by_role("region", name="In your file")
+    for name in ("Glaze", "Use"):
+        await table.get_by_role("checkbox", name=name).check()
+    await table.get_by_role("button", name="Join columns").click()
+    await expect(table.get_by_text("Tile, blue, floor").first).to_be_visible()

@@ -30,3 +30,14 @@ def write_ods(path: Path, rows: list[tuple[str | float, ...]], **sheets: Sequenc
             "</office:spreadsheet></office:body></office:document-content>",
         )
     return path
+
+
+def edit_ods(path: Path, old: str, new: str) -> Path:
+    """Replace the last occurrence of a text in a spreadsheet's XML."""
+    with zipfile.ZipFile(path) as archive:
+        members = {name: archive.read(name).decode() for name in archive.namelist()}
+    assert old in members["content.xml"]
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, text in members.items():
+            archive.writestr(name, new.join(text.rsplit(old, 1)))
+    return path

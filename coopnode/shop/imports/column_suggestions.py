@@ -13,6 +13,7 @@ from itertools import islice
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
+from coopnode.common.i18n import is_current_currency
 from coopnode.common.money import find_currencies
 from coopnode.node.inventory.fields import normalize_barcode, parse_bool, parse_tax_bp
 from coopnode.protocol.catalog.records import is_valid_gtin
@@ -150,7 +151,9 @@ def propose_recipe(table: TableSource) -> Proposal:
     _assign_price_sets(columns)
     for field in _VALUE_TESTS:
         _assign(columns, field, [column for column in columns if column.likely_field == field])
-    doubts = {} if is_native else _assign_by_values(columns) | _check_title(columns)
+    doubts = _assign_currency(columns)
+    if not is_native:
+        doubts |= _assign_by_values(columns) | _check_title(columns)
     doubts |= _check_quantity(columns, is_native=is_native)
     for column in columns:
         if not column.field and (field := _find_term_of_sale(column, columns)):
@@ -241,9 +244,21 @@ def _assign_price_sets(columns: list[_Column]) -> None:
         _assign(columns, "sale_price", reduced)
 
 
+def _assign_currency(columns: list[_Column]) -> dict[str, str]:
+    """Find a column of ISO 4217 codes. It stays doubtful, because "KGS" and "CUP" are also units."""
+    if _find(columns, "currency"):
+        return {}
+    free = [column for column in columns if not (column.field or column.named_fields or column.is_internal)]
+    codes = [column for column in free if column.is_mostly(lambda cell: cell.isupper() and is_current_currency(cell))]
+    _assign(columns, "currency", [column for column in codes if not column.is_mostly(_is_size)])
+    return {column.heading.casefold(): "currency" for column in codes}
+
+
 def _assign_by_values(columns: list[_Column]) -> dict[str, str]:
     """Find what no heading names, and return the doubts about that."""
-    unnamed = [column for column in columns if not column.named_fields and not column.is_internal]
+    unnamed = [
+        column for column in columns if not (column.named_fields or column.is_internal or column.field == "currency")
+    ]
     _assign(columns, "gtin", [column for column in unnamed if column.is_mostly(is_valid_gtin)])
     doubts = {}
     sizes = [column for column in unnamed if not column.field and column.is_mostly(_is_size)]

@@ -186,8 +186,8 @@ class ReadContext:
     """False if they are derived from the names."""
     keeps_duplicates: bool = False
     """A repeated SKU gets a number instead of making its row invalid."""
-    keeps_repeats: bool | None = None
-    """Whether a `RepeatedRow` gets a number or is skipped. It is invalid until the seller has chosen."""
+    skips_repeats: bool = False
+    """Rows that say the same as an earlier one are skipped."""
     keeps_fractions: bool = False
     """A price such as 0.0259 becomes 2.59 per 100 instead of making its row invalid."""
     applied_notes: list[str] = field(default_factory=list)

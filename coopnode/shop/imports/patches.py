@@ -177,10 +177,10 @@ class _RowEncoder:
             return None
         # With a quantity, the same row again may be a second batch.
         if original is not None and not any(level.quantity_milli for level in row.stock):
-            if context.keeps_repeats:
-                return self._encode_numbered(row)
-            if context.keeps_repeats is False:
+            if context.skips_repeats:
                 return SkippedRow(row.row, Message("a repeated row"), row.line), []
+            if context.keeps_duplicates:
+                return self._encode_numbered(row)
             cause = Message("repeats the name and price of {first}", first=describe_row_position(original, None))
             return RepeatedRow(row.row, cause, row.line), []
         # A row without a barcode could be any of the products with its name.

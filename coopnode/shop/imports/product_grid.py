@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import cache, partial
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
@@ -37,6 +37,7 @@ _COMMON_FIELDS = (
 _FIELDS_BY_CAUSE = {"has no title": "title", "has no SKU": "sku"}
 _NO_PRICE = Message("no price in the file")
 _EMPTY_PRICE = Message("the price is empty; skip these rows if they are headings")
+_TINY_UNIT = Message("the price is for a single gram or milliliter; check the unit")
 _OWN_FIELDS = Message(
     "With your own fields, each row of this export becomes a product. Skip rows that only group variants."
 )
@@ -90,18 +91,10 @@ class ProductTarget:
         offers_fractions = _FRACTIONS.name in table.recipe.settings
         if offers_fractions:
             findings.settings.append(_FRACTIONS)
-        price_column = "".join(table.recipe.find_columns("price"))
-        has_prices = bool(table.recipe.find_columns(*column_mapping.PRICE_FIELDS))
-        find_empty_prices = cache(partial(_find_empty_prices, table))  # Most files never need this pass.
+        offers = _OfferCheck(table, self._country, is_plain=reading.is_plain)
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
-                title = row.listing.get("title", row.sku)
-                details = describe_offer(row, self._country, is_brief=True)
-                if has_prices and "price_minor" not in row.listing and not row.dated_prices:
-                    cause = _EMPTY_PRICE if reading.is_plain and row.row in find_empty_prices() else _NO_PRICE
-                    yield RowOutcome(row.row, "doubtful", cause, price_column, title, details)
-                else:
-                    yield RowOutcome(row.row, "ready", title=title, details=details)
+                yield offers.describe(row)
             elif isinstance(row, models.BadRow):
                 if not offers_fractions and (price := _find_fractional_price(row)):
                     offers_fractions = True
@@ -110,7 +103,7 @@ class ProductTarget:
             elif not isinstance(row, models.ReplacedSku):
                 yield RowOutcome(row.row, "skipped", row.cause)
         if table.max_rows is None:
-            findings.questions = reading.ask()
+            findings.questions = [*reading.ask(), *offers.ask()]
             findings.notes = reading.list_notes()
             if not table.recipe.uses_format and reader.has_vendor_format(table):
                 findings.questions.append(_OWN_FIELDS)
@@ -145,14 +138,51 @@ class ProductTarget:
         ]
 
 
-def _find_empty_prices(table: CorrectedTable) -> set[int]:
-    """Return the rows that say nothing about their price, not even "on request"."""
-    indexes = set(map(table.columns.index, table.recipe.find_columns(*column_mapping.PRICE_FIELDS)))
-    return {
-        row.number
-        for row in table.iter_body()
-        if not any(row.cells[index].strip() for index in indexes if index < len(row.cells))
-    }
+class _OfferCheck:
+    """Marks the valid rows that may not mean what they become."""
+
+    def __init__(self, table: CorrectedTable, country: str, *, is_plain: bool) -> None:
+        self._table = table
+        self._country = country
+        self._is_plain = is_plain
+        self._price_columns = table.recipe.find_columns(*column_mapping.PRICE_FIELDS)
+        self._possible_headings: list[str] = []
+
+    def describe(self, row: models.ImportedListing) -> RowOutcome:
+        listing = row.listing
+        recipe = self._table.recipe
+        title = listing.get("title", row.sku)
+        details = describe_offer(row, self._country, is_brief=True)
+        if self._price_columns and "price_minor" not in listing and not row.dated_prices:
+            cause = _NO_PRICE
+            if self._is_plain and row.row in self._empty_prices:
+                cause = _EMPTY_PRICE
+                self._possible_headings.append(title)
+            return RowOutcome(row.row, "doubtful", cause, "".join(recipe.find_columns("price")), title, details)
+        # The amount may be in an unread column, and "ml" is also a linear meter.
+        is_tiny = listing.get("unit") in ("GRM", "MLT") and listing.keys().isdisjoint({"pack_milli", "base_quantity"})
+        if is_tiny and "price_minor" in listing and recipe.settings.get(UNIT.name) != "g":
+            column = "".join(recipe.find_columns("unit"))
+            return RowOutcome(row.row, "doubtful", _TINY_UNIT, column, title, details, is_ambiguous=True)
+        return RowOutcome(row.row, "ready", title=title, details=details)
+
+    def ask(self) -> Iterator[Message]:
+        if titles := self._possible_headings:
+            yield Message(
+                "Rows without a price become products unless you skip them: {count:,}, such as '{title}'.",
+                count=len(titles),
+                title=titles[0][:60],
+            )
+
+    @cached_property
+    def _empty_prices(self) -> set[int]:
+        """The rows that say nothing about their price, not even "on request". Most files never need this pass."""
+        indexes = set(map(self._table.columns.index, self._price_columns))
+        return {
+            row.number
+            for row in self._table.iter_body()
+            if not any(row.cells[index].strip() for index in indexes if index < len(row.cells))
+        }
 
 
 def _find_fractional_price(row: models.BadRow) -> str:

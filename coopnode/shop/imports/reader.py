@@ -23,7 +23,7 @@ from coopnode.shop.imports.file_type import ImportSource, open_source, reject_mu
 from coopnode.shop.imports.formats import native_csv, ndjson
 from coopnode.shop.imports.formats.importers.registry import FORMATS as VENDOR_FORMATS
 from coopnode.shop.imports.grid.corrections import CorrectedTable, apply_recipe
-from coopnode.shop.imports.grid.recipes import KeepDuplicates, Recipe, RecipeBook, ResolveRepeats
+from coopnode.shop.imports.grid.recipes import KeepDuplicates, Recipe, RecipeBook, SkipRepeats
 from coopnode.shop.imports.grid.shapes import find_saved_table
 from coopnode.shop.imports.models import ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.table_sources import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
@@ -93,7 +93,7 @@ def read_corrected(table: CorrectedTable, context: ReadContext, format_name: str
         has_skus=recipe.uses_format or "sku" in recipe.fields.values(),
         keeps_fractions=recipe.settings.get("fractions") == "keep",
         keeps_duplicates=KeepDuplicates() in recipe.steps,
-        keeps_repeats=next((step.keep for step in recipe.steps if isinstance(step, ResolveRepeats)), None),
+        skips_repeats=SkipRepeats() in recipe.steps,
     )
     if recipe.uses_format:
         return _read_format(table, context, format_name)

@@ -31,7 +31,15 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
 from coopnode.shop.imports.column_suggestions import propose_unattended
 from coopnode.shop.imports.grid.corrections import CorrectedTable
-from coopnode.shop.imports.grid.recipes import JoinColumns, Recipe, SkipRows, describe_step, save_recipe
+from coopnode.shop.imports.grid.recipes import (
+    HIDDEN_PARTS,
+    FillFromColumn,
+    JoinColumns,
+    Recipe,
+    SkipRows,
+    describe_step,
+    save_recipe,
+)
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
 from coopnode.shop.imports.table_sources import RawRow, TableSource
@@ -202,7 +210,7 @@ class FileReading:
         """Complete the report, and return what the seller must confirm about the file."""
         context = self._context
         report = self._report
-        joined = {step.other for step in self._recipe.steps if isinstance(step, JoinColumns)}
+        joined = {step.other for step in self._recipe.steps if isinstance(step, JoinColumns | FillFromColumn)}
         for name in [name for name in context.unread if name.casefold() in joined]:
             del context.unread[name]
         report.unread_columns = list(filter(None, context.unread))[:MAX_UNREAD_COLUMNS]
@@ -254,6 +262,7 @@ class FileReading:
             return
         if self._recipe.has_corrections:
             parts = [*map(_to_message, self._recipe.settings.values()), *map(describe_step, self._recipe.steps[:10])]
+            parts += (label for part, label in HIDDEN_PARTS.items() if part in self._recipe.unhidden)
             if self._recipe.second_table:
                 parts.append(Message("Tables side by side"))
             self._context.report_remark(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice, takewhile, zip_longest
 from pathlib import Path
@@ -195,6 +195,14 @@ class TableSource(ABC):
         raise UnreadableFileError(
             "The saved corrections need '{part}', which this file lacks. Upload it on the import page.", part=name[:60]
         )
+
+    def count_hidden(self) -> dict[str, int]:
+        """Return how many "rows", "columns" and "sheets" are left out because they are hidden, if any."""
+        return {}
+
+    def select_hidden(self, parts: Collection[str]) -> TableSource:
+        """Return the table with these kinds of hidden parts, and no others. Raises UnreadableFileError."""
+        return self
 
     def get_delimiter(self) -> str:
         """Return what separates the cells, or "" if this is no text file."""

@@ -16,7 +16,7 @@ from coopnode.shop.imports.product_grid import ProductTarget
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.support.grids import GridSession
 from tests.support.members import InMemoryCoop
-from tests.support.spreadsheets import write_ods
+from tests.support.spreadsheets import edit_ods, write_ods
 
 OPTIONS = runner.ImportOptions("EUR")
 WINES = "Item,Price,Note\nWine,4.50,glass\nWine,19.00,bottle"
@@ -56,10 +56,25 @@ def list_offers(view: GridView) -> list[str]:
             {"setting-currency": "UAH", "setting-unit": "l"},
             ["Oil 5.00 UAH for 1 l", "Salt 550.00 UAH for 1 kg"],
         ),
-        ("Name,Price,Note\nTea,2,a\nTea,2,b", {"step": "keep_repeats"}, ["Tea 2.00 EUR", "Tea 2.00 EUR"]),
+        (
+            "Name,Price,Note\nTea,2,a\nTea,2,b\nTea,3,c",
+            {"step": "keep"},
+            ["Tea 2.00 EUR", "Tea 2.00 EUR", "Tea 3.00 EUR"],
+        ),
+        ("Name,Price,Curr.\nTea,2,PLN", {}, ["Tea 2.00 PLN"]),
+        (
+            "Name,Price,A,B\nTea,2,red,big",
+            {"step": "join", "column": "0", "other-2": "1", "other-3": "1"},
+            ["Tea, red, big 2.00 EUR"],
+        ),
+        (
+            "Name,Price,,\nTea,2,50,\nJam,,3,9\nOil,,,4",
+            {"step": "fill_from", "column": "1", "other-2": "1", "other-3": "1"},
+            ["Tea 2.00 EUR", "Jam 3.00 EUR", "Oil 4.00 EUR"],
+        ),
         (WINES, {"step": "keep"}, ["Wine 4.50 EUR", "Wine 19.00 EUR"]),
         (WINES, {"step": "skip", "rows": "2"}, ["Wine 19.00 EUR"]),
-        (WINES, {"step": "join", "column": "0", "other": "2"}, ["Wine, glass 4.50 EUR", "Wine, bottle 19.00 EUR"]),
+        (WINES, {"step": "join", "column": "0", "other-2": "1"}, ["Wine, glass 4.50 EUR", "Wine, bottle 19.00 EUR"]),
         (
             "Name,Price\nTea,2TL\nJam,3 Tl",
             {"step": "replace", "column": "1", "old": "tl"},
@@ -89,6 +104,7 @@ def test_invalid_forms_change_nothing(tmp_path: Path) -> None:
         {"step": "skip", "rows": "9"},
         {"step": "skip", "cause": "other"},
         {"step": "cells", "column": "1", "old-0": "4.50"},
+        {"step": "join", "column": "0", "other-0": "1"},
         {"remove": "0"},
         {"column-0": "color"},
         {"setting-currency": "<b>"},
@@ -256,7 +272,7 @@ def test_name_of_a_group_is_doubted_and_not_filled_down(tmp_path: Path) -> None:
     view = grid.correct({})
     assert view.doubts == {"nom_gru": "title", "descrip": "title"}
     assert [group.numbers for group in view.groups] == [[4]]
-    assert grid.correct({"step": "join", "column": "1", "other": "2"}).list_joined(1) == [1, 2]
+    assert grid.correct({"step": "join", "column": "1", "other-2": "1"}).list_joined(1) == [1, 2]
 
 
 def test_refused_values_are_replaced_whole_and_at_once(tmp_path: Path) -> None:
@@ -281,3 +297,41 @@ def test_unnamed_column_may_have_its_first_value_late(tmp_path: Path) -> None:
     rows = "".join(f"Tea {number},2,\n" for number in range(250))
     view = upload(tmp_path, f"Name,Price,\n{rows}Jam,3,new\n".encode()).correct({})
     assert (view.header[-1], view.counts) == ("#3", {"ready": 251})
+
+
+def test_price_per_milliliter_and_possible_heading_are_doubted(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Item code,Name,Price,Unit\nA,Trim,19,ml\nB,Saffron,9,1 g\nH,Tools,,\n").correct({})
+    assert [(group.numbers, group.values) for group in view.groups] == [([2], ["ml"]), ([4], [])]
+    assert "1, such as 'Tools'" in str(view.findings.questions[0])
+
+
+def test_sheet_needs_no_name(tmp_path: Path) -> None:
+    path = write_ods(tmp_path / "list.ods", [("Name", "Price"), ("Tea", 2)], Jams=[("Name", "Price"), ("Plum", 3)])
+    edit_ods(path, ' table:name="Sheet1"', "")
+    assert list_offers(upload(tmp_path, path.read_bytes()).correct({})) == ["Tea 2.00 EUR", "Plum 3.00 EUR"]
+
+
+@pytest.mark.parametrize("part", ["rows", "columns", "sheets"])
+def test_hidden_parts_are_counted_and_included_until_undone(net: InMemoryCoop, tmp_path: Path, part: str) -> None:
+    header = ("Stock", "Name", "Price")
+    path = write_ods(tmp_path / "list.ods", [header, (5, "Tea", 2)], Jams=[header, (6, "Plum", 3)])
+    if part == "rows":
+        edit_ods(path, "<table:table-row>", '<table:table-row table:visibility="collapse">')
+    elif part == "columns":
+        for start in ('"Sheet1">', '"Jams">'):
+            edit_ods(path, start, f'{start}<table:table-column table:visibility="collapse"/>')
+    else:
+        style = '<style:style xmlns:style="s" style:name="h"><style:table-properties table:display="false"/>'
+        edit_ods(path, "<office:body>", f"{style}</style:style><office:body>")
+        edit_ods(path, '"Jams"', '"Jams" table:style-name="h"')
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    grid = upload(data_dir.path, path.read_bytes())
+    view = grid.correct({})
+    assert view.table.source.count_hidden() == {part: 2 if part == "columns" else 1}
+    for offers in (["Tea 2.00 EUR stock: 5", "Plum 3.00 EUR stock: 6"], list_offers(view)):
+        grid.correct({"toggle_hidden": part})
+        runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: True, table=grid.draft.table)
+        assert runner.run_import(shop.execute, data_dir, path, OPTIONS, lambda _: False).is_imported
+        grid = upload(data_dir.path, path.read_bytes())
+        assert list_offers(grid.correct({})) == offers

@@ -30,8 +30,12 @@ def change_shape(table: CorrectedTable, form: Mapping[str, str]) -> Recipe | Non
     """Return a recipe without fields and steps if the form changes the columns. Raises InvalidInputError."""
     recipe = table.recipe
     if form.get("sheet", recipe.sheet) != recipe.sheet:
-        return Recipe(settings=recipe.settings, sheet=form["sheet"])
+        return Recipe(settings=recipe.settings, sheet=form["sheet"], unhidden=recipe.unhidden)
+    if form.get("toggle_hidden") == "sheets":
+        return Recipe(settings=recipe.settings, unhidden=_parse_unhidden(recipe, form))
     blank = replace(recipe, fields={}, steps=(), second_table=0, header_row=get_header_choice(table))
+    if form.get("toggle_hidden") == "columns":
+        return replace(blank, unhidden=_parse_unhidden(recipe, form))
     delimiter = DELIMITERS.get(form.get("delimiter", ""))
     if delimiter and delimiter != table.source.get_delimiter():
         return replace(blank, delimiter=delimiter)
@@ -72,11 +76,17 @@ def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, 
         # Other columns may be another table beside the first, whose rows nobody has chosen to skip.
         steps = [step for step in steps if not isinstance(step, recipes.SkipRows)]
     if "step" in form:
-        if len(steps) >= MAX_STEPS:
+        steps += _parse_steps(table, target, form)
+        if len(steps) > MAX_STEPS:
             raise InvalidInputError("This file has too many corrections. Remove some, or correct the file itself.")
-        steps.append(_parse_step(table, target, form))
     uses_format = recipe.uses_format and "own_fields" not in form
-    return replace(recipe, settings=_parse_settings(recipe, form), steps=tuple(steps), uses_format=uses_format)
+    return replace(
+        recipe,
+        settings=_parse_settings(recipe, form),
+        steps=tuple(steps),
+        uses_format=uses_format,
+        unhidden=_parse_unhidden(recipe, form),
+    )
 
 
 def parse_index(text: str) -> int:
@@ -105,35 +115,51 @@ def _parse_settings(recipe: Recipe, form: Mapping[str, str]) -> dict[str, str]:
     return settings
 
 
-def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Step:
-    def parse_column(name: str = "column") -> str:
-        _require((index := parse_index(form.get(name, ""))) < len(table.columns))
-        return table.columns[index]
+def _parse_unhidden(recipe: Recipe, form: Mapping[str, str]) -> tuple[str, ...]:
+    toggled = form.get("toggle_hidden")
+    return tuple(part for part in recipes.HIDDEN_PARTS if (part in recipe.unhidden) != (part == toggled))
 
+
+def _parse_column(table: CorrectedTable, form: Mapping[str, str]) -> str:
+    _require((index := parse_index(form.get("column", ""))) < len(table.columns))
+    return table.columns[index]
+
+
+def _parse_steps(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> list[Step]:
+    """Return the form's step, or one for each other column that it selects, so that each can be undone."""
+    if form["step"] not in ("join", "fill_from"):
+        return [_parse_step(table, target, form)]
+    column = _parse_column(table, form)
+    others = [other for index, other in enumerate(table.columns) if f"other-{index}" in form and other != column]
+    if not others:
+        raise InvalidInputError("Select at least one other column.")
+    step_type = recipes.JoinColumns if form["step"] == "join" else recipes.FillFromColumn
+    return [step_type(column, other) for other in others]
+
+
+def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Step:
     def parse_rows() -> tuple[recipes.RowKey, ...]:
         numbers = set(islice(_iter_row_numbers(table, target, form), MAX_SKIPPED_ROWS))
         columns = table.recipe.find_columns(*target.name_fields)[:1]
         if columns and form.get("column"):  # Once the file has another value there, the step is out of date.
-            columns.append(parse_column())
+            columns.append(_parse_column(table, form))
         _require(bool(keys := table.identify_rows(numbers, columns)))
         return keys
 
     match form["step"]:
         case "edit":
-            return recipes.EditCell(parse_rows()[0], parse_column(), form.get("text", ""))
+            return recipes.EditCell(parse_rows()[0], _parse_column(table, form), form.get("text", ""))
         case "skip":
             return recipes.SkipRows(parse_rows())
         case "replace":
             old, new = (form.get(name, "")[:MAX_TEXT_CHARS] for name in ("old", "new"))
-            return recipes.ReplaceText(parse_column(), old, new)
+            return recipes.ReplaceText(_parse_column(table, form), old, new)
         case "cells":
-            return recipes.ReplaceCells(parse_column(), _parse_replacements(form))
+            return recipes.ReplaceCells(_parse_column(table, form), _parse_replacements(form))
         case "fill":
-            return recipes.FillDown(parse_column())
-        case "join":
-            return recipes.JoinColumns(parse_column(), parse_column("other"))
-        case "keep_repeats" | "skip_repeats":
-            return recipes.ResolveRepeats(keep=form["step"] == "keep_repeats")
+            return recipes.FillDown(_parse_column(table, form))
+        case "skip_repeats":
+            return recipes.SkipRepeats()
         case name:
             _require(name == "keep")
             return recipes.KeepDuplicates()

@@ -14,6 +14,7 @@ from coopnode.shop.imports.grid.recipes import (
     ColumnStep,
     EditCell,
     FillDown,
+    FillFromColumn,
     JoinColumns,
     Recipe,
     ReplaceCells,
@@ -186,6 +187,9 @@ def _compile(step: Step, columns: Sequence[str]) -> Callable[[list[str]], None]:
             return
         elif isinstance(step, FillDown):
             above = cells[index] = cells[index].strip() or above
+        elif isinstance(step, FillFromColumn):
+            own, other = _pick(cells, (index, columns.index(step.other)))
+            cells[index] = own or other
         elif isinstance(step, JoinColumns):
             cells[index] = ", ".join(filter(None, _pick(cells, (index, columns.index(step.other)))))[:MAX_CELL_CHARS]
         elif isinstance(step, ReplaceCells):

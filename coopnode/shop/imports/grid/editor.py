@@ -35,7 +35,7 @@ class Draft(msgspec.Struct, frozen=True):
         """Whether to show the grid first. Saved corrections count, since an unrelated file may have these headings."""
         if (table := self.table) is None:
             return False
-        is_known = self.is_familiar or table.recipe.uses_format
+        is_known = self.is_familiar or (table.recipe.uses_format and not table.source.count_hidden())
         return not is_known or table.recipe.has_corrections or not all(table.source.list_sheets().values())
 
 
@@ -77,6 +77,7 @@ class GridEditor:
                 sheet=saved.sheet if saved.sheet in self._source.list_sheets() else "",
                 delimiter=saved.delimiter if saved.delimiter == self._source.get_delimiter() else "",
                 second_table=saved.second_table,
+                unhidden=saved.unhidden,
             )
             if self._source.parsed_header.height == 2:
                 shape = replace(shape, header_row=self._source.header_row, header_height=2)

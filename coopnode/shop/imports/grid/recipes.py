@@ -16,6 +16,11 @@ from coopnode.common.i18n import Message
 
 MAX_SAVED_RECIPES = 200
 PRODUCTS = "products"
+HIDDEN_PARTS = {
+    "rows": Message("Hidden rows"),
+    "columns": Message("Hidden columns"),
+    "sheets": Message("Hidden sheets"),
+}
 _DETAILS = ""
 """The key of a saved entry that holds everything but the fields.
 
@@ -78,18 +83,23 @@ class JoinColumns(Struct, frozen=True, tag="join"):
     other: str
 
 
+class FillFromColumn(Struct, frozen=True, tag="fill_from"):
+    """Fill the empty cells of `column` from `other`, where some sections of a sheet have their values."""
+
+    column: str
+    other: str
+
+
 class KeepDuplicates(Struct, frozen=True, tag="keep"):
-    """Accept rows that the target would refuse as conflicting with an earlier one."""
+    """Accept rows that the target would refuse as repeating or conflicting with an earlier one."""
 
 
-class ResolveRepeats(Struct, frozen=True, tag="repeats"):
-    """Keep or skip all rows that say the same as an earlier one, however many a file has."""
-
-    keep: bool
+class SkipRepeats(Struct, frozen=True, tag="skip_repeats"):
+    """Skip all rows that say the same as an earlier one, even if other duplicates are kept."""
 
 
-ColumnStep = ReplaceText | ReplaceCells | FillDown | JoinColumns
-Step = EditCell | SkipRows | ColumnStep | KeepDuplicates | ResolveRepeats
+ColumnStep = ReplaceText | ReplaceCells | FillDown | FillFromColumn | JoinColumns
+Step = EditCell | SkipRows | ColumnStep | KeepDuplicates | SkipRepeats
 
 
 class Recipe(Struct, frozen=True, omit_defaults=True):
@@ -111,11 +121,13 @@ class Recipe(Struct, frozen=True, omit_defaults=True):
     delimiter: str = ""
     second_table: int = 0
     """The index of the column where another table begins beside the first, or 0."""
+    unhidden: tuple[str, ...] = ()
+    """The `HIDDEN_PARTS` of a workbook that are read."""
 
     @property
     def has_corrections(self) -> bool:
         """Whether it does more than name the columns."""
-        return bool(self.settings or self.steps or self.sheet or self.second_table)
+        return bool(self.settings or self.steps or self.sheet or self.second_table or self.unhidden)
 
     def find_columns(self, *fields: str) -> list[str]:
         """Return the columns that hold these fields, in the order of the fields."""
@@ -183,12 +195,14 @@ def describe_step(step: Step) -> Message:
             return describe_step(ReplaceText(column, " · ".join(texts), " · ".join(texts.values())))
         case FillDown(column):
             return Message("Fill down '{column}'", column=column)
+        case FillFromColumn(column, other):
+            return Message("Fill '{column}' from '{other}'", column=column, other=other)
         case JoinColumns(column, other):
             return Message("Join '{column}' and '{other}'", column=column, other=other)
         case KeepDuplicates():
             return Message("Keep both")
-        case ResolveRepeats(keep):
-            return Message("Keep repeated rows") if keep else Message("Skip repeated rows")
+        case SkipRepeats():
+            return Message("Skip repeated rows")
 
 
 def _identify_header(columns: Collection[str]) -> frozenset[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice, pairwise
 
@@ -37,8 +38,10 @@ class StackedTable(TableSource):
 
 
 def select_table(source: TableSource, recipe: Recipe) -> TableSource:
-    """Return the table with the recipe's sheet, delimiter and header. Raises UnreadableFileError."""
-    table = source.select_sheet(recipe.sheet) if recipe.sheet else source
+    """Return the table with the recipe's hidden parts, sheet, delimiter and header. Raises UnreadableFileError."""
+    table = source.select_hidden(recipe.unhidden)
+    if recipe.sheet:
+        table = table.select_sheet(recipe.sheet)
     if recipe.delimiter:
         table = table.select_delimiter(recipe.delimiter)
     if recipe.header_row is not None:
@@ -53,13 +56,16 @@ def select_table(source: TableSource, recipe: Recipe) -> TableSource:
 
 
 def find_saved_table(source: TableSource, recipes: RecipeBook) -> TableSource | None:
-    """Return the table if a saved recipe fits it with a delimiter or a second header row that detection misses."""
-    for recipe in recipes:
-        is_reshaped = recipe.delimiter or recipe.header_height == 2
-        if is_reshaped and any(map(has_heading, recipe.fields)) and recipe.sheet in ("", *source.list_sheets()):
-            table = select_table(source, recipe)
-            if recipes.find(table.columns) is recipe:
-                return table
+    """Return the table if the newest recipe that fits needs another delimiter, a second header row or hidden parts."""
+    for recipe in reversed(list(recipes)):
+        is_reshaped = recipe.delimiter or recipe.header_height == 2 or recipe.unhidden
+        if is_reshaped and any(map(has_heading, recipe.fields)):
+            with suppress(UnreadableFileError):  # The recipe is for another file.
+                table = select_table(source, recipe)
+                if recipes.find(table.columns) is recipe:
+                    return table
+        elif recipes.find(source.columns) is recipe:
+            break
     return None
 
 

@@ -32,6 +32,8 @@ class RowOutcome(Struct):
     is_duplicate: bool = False
     is_repeat: bool = False
     """It is a duplicate that says nothing new."""
+    is_ambiguous: bool = False
+    """Its cell is valid, but may mean something else."""
 
     @property
     def cause_key(self) -> str:

@@ -20,7 +20,7 @@ from coopnode.shop.imports.grid.commands import (
 )
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.editor import Draft, GridEditor, propose_fields
-from coopnode.shop.imports.grid.recipes import JoinColumns, describe_step
+from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, FillFromColumn, JoinColumns, describe_step
 from coopnode.shop.imports.grid.shapes import HEADER_CHOICES, StackedTable
 from coopnode.shop.imports.grid.targets import CODE_PAGE, Findings, GridTarget, RowOutcome, RowStatus
 from coopnode.shop.imports.models import TABLE_ROWS
@@ -58,7 +58,7 @@ class CauseGroup:
     numbers: list[int] = field(default_factory=list)
     rows: list[GridRow] = field(default_factory=list)
     values: list[str] = field(default_factory=list)
-    """The distinct refused cells, if they are few enough to replace one by one."""
+    """The distinct refused or ambiguous cells, if they are few enough to replace one by one."""
 
     @property
     def faulty_cell(self) -> str:
@@ -87,6 +87,7 @@ class GridView:
     header: tuple[str, ...] = ()
     """The headings of the columns that are shown."""
     delimiters = DELIMITERS
+    hidden_parts = HIDDEN_PARTS
 
     @property
     def header_row(self) -> int:
@@ -105,9 +106,9 @@ class GridView:
         return list(map(describe_step, self.table.recipe.steps))
 
     def list_joined(self, index: int) -> list[int]:
-        """Return a column and those that were appended to it."""
+        """Return a column and those that were merged into it."""
         columns = self.table.columns
-        joins = (step for step in self.table.recipe.steps if isinstance(step, JoinColumns))
+        joins = (step for step in self.table.recipe.steps if isinstance(step, JoinColumns | FillFromColumn))
         return [index, *(columns.index(step.other) for step in joins if step.column == columns[index])]
 
 
@@ -152,7 +153,7 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
     rows = _load_rows(view, {*outcomes, *on_page}, outcomes)
     for group in view.groups:
         group.rows = [rows.pop(number) for number in group.numbers[:_ROWS_PER_CAUSE] if number in rows]
-        group.values = _list_refused_values(view.table, group)
+        group.values = _list_faulty_values(view.table, group)
     view.groups = [group for group in view.groups if group.rows]
     view.rows = [rows[number] for number in on_page[:PAGE_ROWS] if number in rows]
     return view
@@ -201,8 +202,9 @@ def _add_to_group(groups: dict[str, CauseGroup], outcome: RowOutcome, table: Cor
     return group.count <= _ROWS_PER_CAUSE
 
 
-def _list_refused_values(table: CorrectedTable, group: CauseGroup) -> list[str]:
-    if group.column is None or group.example.status != "refused" or group.example.is_duplicate:
+def _list_faulty_values(table: CorrectedTable, group: CauseGroup) -> list[str]:
+    is_invalid = group.example.status == "refused" and not group.example.is_duplicate
+    if group.column is None or not (is_invalid or group.example.is_ambiguous):
         return []
     numbers = set(group.numbers)
     values: dict[str, str] = {}

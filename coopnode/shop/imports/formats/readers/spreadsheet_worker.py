@@ -4,8 +4,9 @@ A 2 KB spreadsheet can expand to gigabytes (a distant cell, a shared long string
 library aborts the process when memory runs out. The worker therefore runs as a subprocess and imports nothing from
 coopnode.
 
-Arguments: FILE DIRECTORY MEMORY_BYTES TEXT_BYTES. Each complete sheet becomes a file in DIRECTORY, named by its index,
-with one JSON line `[number, cells]` per non-empty row, and a `.json` file with its name and what it hides.
+Arguments: FILE DIRECTORY MEMORY_BYTES TEXT_BYTES [columns] [sheets], where the last two include those that are hidden.
+Each complete sheet becomes a file in DIRECTORY, named by its index, with one JSON line `[number, cells]` per non-empty
+row, and a `.json` file with its name and what it hides.
 
 calamine reads the values. It knows neither number formats nor hidden rows, so those are read separately.
 """
@@ -13,6 +14,7 @@ calamine reads the values. It knows neither number formats nor hidden rows, so t
 from __future__ import annotations
 
 import io
+import itertools
 import json
 import re
 import resource
@@ -43,6 +45,7 @@ _BUILT_IN_FORMATS = {
 }
 """ECMA-376 part 1, section 18.8.30, without grouping."""
 _FORMAT_TOKEN = re.compile(r'"([^"]*)"|\\(.)|\[\$([^]-]*)[^]]*\]|\[[^]]*\]|[_*].|(General|[0#?][0#?,.]*|;)|(.)', re.I)
+_UNNAMED_TABLE = re.compile(rb"<table:table(?=[\s>])(?![^<]*\stable:name\s*=)")
 _ODF_TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 _ODF_VALUE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}value"
 
@@ -67,7 +70,7 @@ class _Appearance:
     comments: list[str] = field(default_factory=list)
 
 
-def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerExitCode:
+def extract_sheets(path: Path, directory: Path, remaining_bytes: int, *unhidden: str) -> WorkerExitCode:
     """Write each sheet of a workbook to a file in `directory`, using at most `remaining_bytes` in total."""
     from python_calamine import PasswordError, SheetVisibleEnum, load_workbook
 
@@ -75,13 +78,20 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
         workbook = load_workbook(path)
     except PasswordError:
         return WorkerExitCode.PROTECTED
+    appearances = _read_appearances(path)
+    if appearances.keys() - workbook.sheet_names == {""}:
+        copy = _name_tables(path)
+        workbook = load_workbook(copy)
+        with zipfile.ZipFile(copy) as archive:
+            appearances = dict(_read_ods(archive))
     if len(workbook.sheet_names) > MAX_SHEETS:
         return WorkerExitCode.TOO_LARGE
-    appearances = _read_appearances(path)
     for number, metadata in enumerate(workbook.sheets_metadata):
-        is_hidden = metadata.visible != SheetVisibleEnum.Visible
+        is_hidden = metadata.visible != SheetVisibleEnum.Visible and "sheets" not in unhidden
         partial_file = directory / "partial"
         appearance = appearances.get(metadata.name, _Appearance())
+        if "columns" in unhidden:
+            appearance.hidden_columns.clear()
         summary = {"name": metadata.name, "is_hidden": is_hidden, "hidden_rows": [], "hidden_columns": {}}
         summary["comments"] = [text[:300] for text in appearance.comments[:MAX_COMMENTS]]
         try:
@@ -96,6 +106,21 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
             return WorkerExitCode.DISK_FULL
         partial_file.rename(directory / str(number))
     return WorkerExitCode.OK
+
+
+def _name_tables(path: Path) -> io.BytesIO:
+    """Copy an ODS file with a name for each table. The name is optional, but calamine skips tables without one."""
+    numbers = itertools.count(1)
+    copy = io.BytesIO()
+    with zipfile.ZipFile(path) as old, zipfile.ZipFile(copy, "w") as new:
+        for name in ("mimetype", "META-INF/manifest.xml"):
+            new.writestr(name, old.read(name))
+        content = _UNNAMED_TABLE.sub(
+            lambda tag: b'%b table:name="#%d"' % (tag[0], next(numbers)), old.read("content.xml")
+        )
+        new.writestr("content.xml", content)
+    copy.seek(0)
+    return copy
 
 
 def _load_sheet(workbook: CalamineWorkbook, number: int) -> tuple[CalamineSheet, dict[tuple[int, int], int]]:
@@ -291,7 +316,7 @@ def _iter_elements(archive: zipfile.ZipFile, name: str) -> Iterator[tuple[str, E
                     yield element.tag.rpartition("}")[2], element
 
 
-def main(path: str, directory: str, memory_bytes: str, text_bytes: str) -> WorkerExitCode:
+def main(path: str, directory: str, memory_bytes: str, text_bytes: str, *unhidden: str) -> WorkerExitCode:
     """Set the resource limits and extract the sheets."""
     zipfile.MAX_EXTRACT_VERSION = 255  # type: ignore[misc]  # some programs declare more than they use
     limits = {resource.RLIMIT_DATA: int(memory_bytes), resource.RLIMIT_CPU: MAX_CPU_SECONDS, resource.RLIMIT_CORE: 0}
@@ -299,7 +324,7 @@ def main(path: str, directory: str, memory_bytes: str, text_bytes: str) -> Worke
         with suppress(ValueError):  # a stricter limit is already in effect
             resource.setrlimit(limit_id, (limit, limit))
     try:
-        return extract_sheets(Path(path), Path(directory), int(text_bytes))
+        return extract_sheets(Path(path), Path(directory), int(text_bytes), *unhidden)
     except MemoryError:
         return WorkerExitCode.TOO_LARGE
 

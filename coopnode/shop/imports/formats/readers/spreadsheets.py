@@ -1,4 +1,4 @@
-"""Read the visible parts of an Excel or LibreOffice workbook as rows of text.
+"""Read an Excel or LibreOffice workbook as rows of text, without its hidden parts unless they are asked for.
 
 Formulas are not evaluated; their saved values are used. A memory-limited subprocess loads the workbook and writes its
 sheets to temporary files, which are then streamed.
@@ -12,8 +12,9 @@ import subprocess
 import sys
 import tempfile
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
+from functools import cache, partial
 from itertools import count, islice, takewhile
 from pathlib import Path
 from typing import NoReturn
@@ -52,6 +53,12 @@ class Sheet(msgspec.Struct):
     header: TableHeader | None = None
 
 
+class _Extraction(msgspec.Struct, frozen=True):
+    directory: TemporaryPath
+    sheets: list[Sheet]
+    used: dict[int, TableHeader]
+
+
 @dataclass(frozen=True)
 class SpreadsheetTable(TableSource):
     """A sheet, continued by the other visible sheets that have the same columns."""
@@ -61,6 +68,9 @@ class SpreadsheetTable(TableSource):
     sheets: list[Sheet]
     used: dict[int, TableHeader]
     """The headers of the sheets that are read, by index."""
+    extract: Callable[[frozenset[str]], _Extraction]
+    """Extracts the workbook with these hidden parts, once. Doing so in advance would let them exceed the limits."""
+    unhidden: frozenset[str]
 
     @property
     def decimal_separator(self) -> str:
@@ -90,6 +100,24 @@ class SpreadsheetTable(TableSource):
             if sheet.name == name and sheet.header:
                 return replace(self, parsed_header=sheet.header, used={index: sheet.header})
         return super().select_sheet(name)
+
+    def count_hidden(self) -> dict[str, int]:
+        counts = {
+            "rows": sum(len(self.sheets[index].hidden_rows) for index in self.used),
+            "columns": sum(len(self.sheets[index].hidden_columns) for index in self.used),
+            "sheets": sum(sheet.is_hidden for sheet in self.sheets),
+        }
+        return {part: number for part, number in counts.items() if number}
+
+    def select_hidden(self, parts: Collection[str]) -> SpreadsheetTable:
+        # Hidden rows are always extracted, and leave the header as it is.
+        hides_more = any(sheet.is_hidden or sheet.hidden_columns for sheet in self.extract(frozenset()).sheets)
+        unhidden = frozenset(parts if hides_more else ()) - {"rows"}
+        table = self if unhidden == self.unhidden else _build_table(self.path, self.extract, unhidden)
+        sheets = self.extract(unhidden).sheets
+        if "rows" in parts:
+            sheets = [msgspec.structs.replace(sheet, hidden_rows=set()) for sheet in sheets]
+        return replace(table, sheets=sheets)
 
     def replace_header(self, header: TableHeader) -> TableSource:
         continued = self.used if header.row == self.header_row else {}
@@ -127,8 +155,7 @@ class SpreadsheetTable(TableSource):
 
     def select_first_sheet(self) -> TableSource:
         """Return the first of the sheets in use, with its hidden rows."""
-        self.sheets[first := min(self.used)].hidden_rows.clear()
-        return replace(self, used={first: self.parsed_header})
+        return replace(self.select_hidden(["rows"]), used={min(self.used): self.parsed_header})
 
 
 def _describe_hidden_parts(sheet: Sheet) -> Iterator[Message]:
@@ -145,9 +172,20 @@ def _describe_hidden_parts(sheet: Sheet) -> Iterator[Message]:
 
 def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable:
     """Open the first visible sheet with a recognized header, or else the largest. Raises UnreadableFileError."""
+    return _build_table(path, cache(partial(_extract_workbook, path, is_known_header)), frozenset())
+
+
+def _build_table(
+    path: Path, extract: Callable[[frozenset[str]], _Extraction], unhidden: frozenset[str]
+) -> SpreadsheetTable:
+    book = extract(unhidden)
+    return SpreadsheetTable(path, book.used[min(book.used)], book.directory, book.sheets, book.used, extract, unhidden)
+
+
+def _extract_workbook(path: Path, is_known_header: HeaderPredicate, unhidden: frozenset[str]) -> _Extraction:
     directory = TemporaryPath(tempfile.mkdtemp(prefix="coopnode-sheets-"))
     weakref.finalize(directory, shutil.rmtree, str(directory), ignore_errors=True)
-    exit_code = _extract_sheets(path, directory)
+    exit_code = _extract_sheets(path, directory, *unhidden)
     sheets = []
     for index in takewhile(lambda index: (directory / str(index)).exists(), count()):
         sheets.append(sheet := msgspec.json.decode((directory / f"{index}.json").read_bytes(), type=Sheet))
@@ -158,7 +196,7 @@ def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable
     largest = headers[max(headers, key=lambda index: (directory / str(index)).stat().st_size)]
     main = next((header for header in headers.values() if is_known_header(frozenset(header.columns))), largest)
     used = {index: header for index, header in headers.items() if set(header.columns) == set(main.columns)}
-    return SpreadsheetTable(path, used[min(used)], directory, sheets, used)
+    return _Extraction(directory, sheets, used)
 
 
 def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
@@ -177,7 +215,7 @@ def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
     raise UnreadableFileError("Cannot read the spreadsheet {name}. Save it again, or export it as CSV.", name=path.name)
 
 
-def _extract_sheets(path: Path, directory: Path) -> int:
+def _extract_sheets(path: Path, directory: Path, *unhidden: str) -> int:
     """Run the subprocess that writes a workbook's sheets to `directory`, and return its exit code."""
     # Without -P, modules next to the script would shadow the standard library.
     command = [
@@ -185,6 +223,7 @@ def _extract_sheets(path: Path, directory: Path) -> int:
         "-P",
         spreadsheet_worker.__file__,
         *map(str, (path, directory, MAX_MEMORY_BYTES, MAX_TEXT_BYTES)),
+        *unhidden,
     ]
     code = subprocess.call(command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)  # noqa: S603 - (our own script)
     return WorkerExitCode.TOO_LARGE if code < 0 else code
