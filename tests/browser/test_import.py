@@ -77,3 +77,18 @@ async def test_hidden_row_is_included_and_told_apart(page: Page, shop: RunningNo
         await table.get_by_role("checkbox", name=name).check()
     await table.get_by_role("button", name="Join columns").click()
     await expect(table.get_by_text("Tile, blue, floor").first).to_be_visible()
+
+
+async def test_unchecked_rows_are_announced_and_can_stop_the_import(
+    page: Page, shop: RunningNode, tmp_path: Path
+) -> None:
+    file = tmp_path / "list.csv"
+    file.write_text("Name,Price\n" + "".join(f"Tea {number},2\n" for number in range(1_040)) + "Jam,0\n")
+    await log_in(page, shop)
+    await page.goto(f"{shop.url}/admin/stock/import")
+    await page.route(lambda url: "import?grid_page" in url, lambda route: route.fulfill(body=""))  # the full check
+    await page.get_by_label("Product file").set_input_files(file)
+    await page.get_by_role("button", name="Import", exact=True).click()
+    await expect(page.get_by_text("Only the first 1,030 rows so far")).to_be_visible()
+    await page.get_by_role("button", name="Import if the remaining rows are fine").click()
+    await expect(page.get_by_role("button", name="Import anyway")).to_be_visible()
