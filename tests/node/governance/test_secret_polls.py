@@ -297,7 +297,7 @@ def test_vote_is_held_again_if_too_few_trustees_decrypt(coop: InMemoryCoop) -> N
         advance_time(coop)
         view = get_poll(coop, poll)
         assert (view["state"], view["secrecy"]["waiting_for"]) == ("counting", ["carl", "dora", "emil"])
-        assert "2 of the 3 needed" in view["secrecy"]["waiting_text"]
+        assert "2 of the 3 members needed" in view["secrecy"]["waiting_text"]
         assert view["secrecy"]["waiting_text"].endswith("Sent an invalid message: carl.")
         assert "being decrypted" in view["own_ballot"]["text"]
         wait_for(coop, poll, "open")
