@@ -34,8 +34,11 @@ def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -
 def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine]) -> None:
     """Raise InvalidInputError if goods lack their tax. That of a service can depend on more than a table can state."""
     terms = SellerTerms(tx, context, context.member_id)
+    lines = list(lines)
+    # A deposit has the SKU of its item, and is taxed like it.
+    services = {line["sku"] for line in lines if line.get("fulfillment") == SERVICE}
     for line in lines:
-        if line.get("fulfillment") != SERVICE and lacks_tax(tx, terms, [line]):
+        if line["sku"] not in services and lacks_tax(tx, terms, [line]):
             if is_deposit(line):
                 raise InvalidInputError(
                     "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax "
