@@ -12,6 +12,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import replace
 from typing import Any
 
+import msgspec
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -229,7 +230,13 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     price_limit = None
     if order.max_total is not None:
         collector = bytes.fromhex(order.collector) if order.collector else None
-        price_limit = PriceLimit(order.max_total.minor, order.max_total.currency, order.shipping_method, collector)
+        price_limit = PriceLimit(
+            order.max_total.minor,
+            order.max_total.currency,
+            order.shipping_method,
+            collector,
+            seen_lines=msgspec.to_builtins(order.goods),
+        )
     items = tuple((item.sku, validate_item_quantity(item.quantity)) for item in order.items)
     stops = tuple((bytes.fromhex(stop.member), stop.weight_g) for stop in order.stops)
     via = order.referrer

@@ -39,10 +39,10 @@ from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests.hooks import find_company_vat_id
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.cart.schemas import CartLineSchema, ConsolidatedDeliverySchema, SellerCartSchema
+from coopnode.shop.cart.schemas import CartLineSchema, ConsolidatedDeliverySchema, GoodsDescription, SellerCartSchema
 from coopnode.shop.discounts import codes
 from coopnode.shop.invoices.settings import load_invoice_settings
-from coopnode.shop.orders import addresses, customer_accounts, quotes, reservations, tax_exemptions
+from coopnode.shop.orders import addresses, customer_accounts, quotes, reservations, seen_goods, tax_exemptions
 from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.views import build_optional_price, build_shipping_option, build_taxes
 from coopnode.shop.payments import methods as payment_methods
@@ -194,6 +194,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
     """Return the cost estimate for one seller's part of a cart, as the API and the cart page show it."""
     currency = estimate.currency
     total = estimate.total
+    goods = [seen_goods.from_listing(row.item.sku, row.listing) for row in estimate.lines if row.listing]
     return SellerCartSchema(
         member=estimate.seller.hex(),
         member_name=catalog.get_member_name(estimate.seller),
@@ -203,6 +204,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
             _is_unknown(catalog, estimate.seller, row.item.sku) for row in estimate.lines if row.listing is None
         ),
         lines=tuple(_build_line(row, currency) for row in estimate.lines),
+        goods=msgspec.convert(goods, tuple[GoodsDescription, ...]),
         shipping_methods=tuple(
             build_shipping_option(
                 method, estimate.compute_total(index).total_minor, currency, estimate.fixed_days.get(method["name"])

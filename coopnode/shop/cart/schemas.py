@@ -13,7 +13,7 @@ from msgspec import Meta, field
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
 from coopnode.node.catalog.schemas import PriceSchema, SellerAbsenceName, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.protocol.limits import MAX_ORDER_LINES
+from coopnode.protocol.limits import MAX_ORDER_LINES, MAX_TITLE_BYTES
 from coopnode.shop.orders.schemas import (
     BuyerOrderSchema,
     CountryCode,
@@ -31,6 +31,8 @@ from coopnode.shop.payments.schemas import (
     PaymentOptionSchema,
 )
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingMethodName, ShippingOptionSchema
+
+_ListingText = Annotated[str, Meta(max_length=MAX_TITLE_BYTES)]
 
 
 class CartItemInput(OrderItemInput, frozen=True, kw_only=True):
@@ -81,6 +83,18 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
     weight_tolerance_bp: WeightTolerance = None
 
 
+class GoodsDescription(ApiRequest, frozen=True, kw_only=True, omit_defaults=True):
+    """What a SKU stands for, as in its listing."""
+
+    sku: _ListingText
+    title: _ListingText
+    unit: _ListingText | None = None
+    pack_milli: Count | None = None
+    fulfillment: _ListingText | None = None
+    gtin: _ListingText | None = None
+    weight_tolerance_bp: WeightTolerance = None
+
+
 class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     """One seller's part of a cart, which becomes a separate order."""
 
@@ -92,6 +106,7 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
         bool, describe_field("This node does not replicate the seller's listings, so prices require a quote.")
     ]
     lines: tuple[CartLineSchema, ...]
+    goods: Annotated[tuple[GoodsDescription, ...], describe_field("To send back at checkout.")] = ()
     shipping_methods: tuple[ShippingOptionSchema, ...]
     selected_method: Annotated[int, describe_field("Index of the selected method in `shipping_methods`.")]
     payment_methods: Annotated[
@@ -195,6 +210,13 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
             "shipping is within it. Null: the buyer reviews the quote first."
         ),
     ] = None
+    goods: Annotated[
+        tuple[GoodsDescription, ...],
+        Meta(
+            max_length=MAX_ORDER_LINES,
+            description="As in the cart estimate. If any has changed since, the buyer reviews the quote first.",
+        ),
+    ] = ()
     shipping_method: ShippingMethodName = ""
     payment_method: PaymentMethodName = ""
     note: Annotated[str, Meta(max_length=500, description="For the seller, who sees it when packing.")] = ""

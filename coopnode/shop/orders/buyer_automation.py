@@ -65,7 +65,7 @@ class PriceLimit:
     """The member that collects the goods on a pickup route, if any."""
     min_payment_days: int = 0
     seen_lines: tuple[QuoteLine, ...] = ()
-    """The goods of the offer or quote that the buyer saw; empty if they chose from the catalog."""
+    """The goods as the buyer saw them; empty for the catalog's at the time of the request."""
 
 
 def request_quote(

@@ -12,6 +12,7 @@ from typing import cast
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_tax_rate
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.orders.bodies import QuoteBody, QuoteLine, select_fields
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -25,14 +26,15 @@ def from_lines(lines: Iterable[QuoteLine]) -> tuple[QuoteLine, ...]:
     return tuple(select_fields(line, "sku", "quantity", *_FIELDS) for line in lines if not is_deposit(line))
 
 
+def from_listing(sku: str, listing: ListingRecord) -> QuoteLine:
+    """Return what to remember of a listing."""
+    return cast("QuoteLine", {"sku": sku, **select_fields(listing, *_FIELDS)})
+
+
 def from_catalog(seller: SellerTerms, skus: Sequence[str]) -> tuple[QuoteLine, ...]:
     """Return what to remember of a seller's listings, except those that this node cannot show."""
     seller.prefetch(skus)
-    return tuple(
-        cast("QuoteLine", {"sku": sku, **select_fields(listing, *_FIELDS)})
-        for sku in dict.fromkeys(skus)
-        if (listing := seller.get_listing(sku))
-    )
+    return tuple(from_listing(sku, listing) for sku in dict.fromkeys(skus) if (listing := seller.get_listing(sku)))
 
 
 def list_changes(quote: QuoteBody, seen_lines: Iterable[QuoteLine]) -> list[Message]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from datetime import date
 
 import pytest
@@ -28,6 +29,8 @@ pytestmark = pytest.mark.quick
 
 
 PATH = "/cart/checkout"
+RYE = {"title": "Rye", "price_minor": 200, "currency": "EUR", "unit": "KGM", "pack_milli": 2_000}
+PARCEL = {"name": "Parcel", "fee_minor": 490, "currency": "EUR"}
 
 
 async def open_checkout(shop: RunningNode, *lines: tuple[str, int]) -> tuple[GuestBrowser, dict[str, str]]:
@@ -72,9 +75,50 @@ async def test_changes_are_reviewed_before_anything_is_ordered(shop: RunningNode
     await review("Your cart has changed")
 
     await shop.perform(rpc(AddListing), sku="w1", listing=flour | {"price_minor": 150})
-    assert (await guest.post(PATH, form)).status == 303, "a lower price needs no review"
+    await review("is now €4.50 instead of €6.00")
+    assert (await guest.post(PATH, form)).status == 303
     assert await list_totals(shop) == [450]
     assert [item.sku for item in guest.cart.items] == ["w500"]
+
+
+async def test_changes_that_do_not_raise_the_total_are_reviewed_too(shop: RunningNode) -> None:
+    listing = dict(RYE)
+    await shop.perform(rpc(AddListing), sku="rye", listing=listing, quantity_milli=50_000)
+    await shop.perform(rpc(SetShippingMethod), **PARCEL)
+    guest, form = await open_checkout(shop, ("rye", 1))
+
+    async def review(expected: str) -> None:
+        page = await expect_review(guest, form)
+        assert expected in page.text
+        form.update(hidden_fields(page))
+
+    for name, value in {"title": "Bran", "pack_milli": 500, "weight_tolerance_bp": 1_000}.items():
+        listing[name] = value
+        await shop.perform(rpc(AddListing), sku="rye", listing=listing)
+        await review("name, size or kind of 'Bran'")
+    await shop.perform(rpc(SetShippingMethod), **PARCEL, days=[20, 30])
+    await review("terms of The Mill have changed")
+    await shop.perform(rpc(AddListing), sku="rye", listing=listing | {"price_minor": 300})
+    await shop.perform(rpc(SetShippingMethod), **PARCEL | {"fee_minor": 390}, days=[20, 30])
+    await review("terms of The Mill have changed")
+
+    await shop.perform(rpc(SetStock), sku="rye", quantity_milli=40_000)
+    pickup = {"shipping_method0": f"{(await member_ids(shop))[MILL]}:pick-up"}
+    assert (await guest.post(PATH, form | pickup)).status == 303, "the page has offered this, and it costs less"
+    assert await list_totals(shop) == [300]
+
+
+async def test_api_orders_only_the_goods_of_its_estimate(shop: RunningNode) -> None:
+    await shop.perform(rpc(AddListing), sku="rye", listing=RYE, quantity_milli=50_000)
+    mill = (await member_ids(shop))[MILL]
+    item = {"sku": "rye", "quantity": 1}
+    estimate = await shop.request("POST", "/api/v1/cart/estimate", json={"items": [item | {"member": mill}]})
+    (part,) = json.loads(estimate.text)["seller_carts"]
+    order = {"member": mill, "items": [item], "max_total": part["total"], "goods": part["goods"]}
+    for pack_milli, status in ((2_000, "accepted"), (500, "quoted")):
+        await shop.perform(rpc(AddListing), sku="rye", listing=RYE | {"pack_milli": pack_milli})
+        response = await shop.request("POST", "/api/v1/checkout", json={"orders": [order], "customer": {"name": "Gil"}})
+        assert json.loads(response.text)["orders"][0]["status"] == status
 
 
 async def test_payment_choice_stays_with_its_seller_when_another_drops_out(shop: RunningNode) -> None:

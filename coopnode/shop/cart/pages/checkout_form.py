@@ -1,13 +1,14 @@
 """The checkout form: the customer's details, and the orders that the buyer has reviewed.
 
-The form carries the items, totals and legal texts that the buyer saw. They are compared with the current ones before
-anything is ordered.
+The form carries the items and totals that the buyer saw, and fingerprints of the goods, terms and legal texts. They are
+compared with the current ones before anything is ordered.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from hashlib import sha256
 from typing import Any
 
 import msgspec
@@ -34,7 +35,7 @@ from coopnode.shop.orders import addresses, schemas
 from coopnode.shop.orders.customers import MIN_PHONE_DIGITS
 from coopnode.shop.payments.schemas import JointPaymentOfferSchema
 from coopnode.shop.payments.status import JOINT_PREFIX
-from coopnode.shop.shipping.schemas import DeliveryDaysSchema
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 from coopnode.shop.site.admin.forms import FormErrors
 
 CONTACT_FIELDS = ("name", "email", "phone", "vat_id", "peppol")
@@ -158,7 +159,22 @@ class CheckoutReview:
     def build_hidden_fields(self) -> dict[str, str]:
         """Return the form fields that record what the buyer is shown."""
         versions = {f"legal_{member}": partner.legal_version for member, partner in self.partners.items()}
-        return {"orders": msgspec.json.encode(self.build_orders()).decode(), **versions}
+        orders = [replace(order, goods=()) for order in self.build_orders()]  # Fingerprints keep the form small.
+        terms = (_fingerprint_terms(part, method) for part in self.orderable for method in part.shipping_methods)
+        return {"orders": msgspec.json.encode(orders).decode(), "seen_terms": " ".join(terms), **versions}
+
+    @property
+    def titles_by_fingerprint(self) -> dict[str, str]:
+        """The cart's products. A fingerprint changes with what the product is, whatever the buyer enters."""
+        return {_fingerprint(part.member, goods): goods.title for part in self.seller_carts for goods in part.goods}
+
+    def has_seen_terms(self, form: Mapping[str, str], order: SellerOrderInput) -> bool:
+        """Return whether the form has offered one seller's prices and terms, with the shipping method now chosen."""
+        return all(
+            _fingerprint_terms(part, part.shipping_methods[part.selected_method]) in form.get("seen_terms", "")
+            for part in self.orderable
+            if _get_order_key(order) == (part.member, part.currency, False) and part.shipping_methods
+        )
 
 
 def parse_orders(form: Mapping[str, str]) -> tuple[SellerOrderInput, ...]:
@@ -172,7 +188,7 @@ def parse_orders(form: Mapping[str, str]) -> tuple[SellerOrderInput, ...]:
 def list_changes(
     review: CheckoutReview, form: Mapping[str, str], methods: Mapping[bytes, str], *, compare_totals: bool
 ) -> list[Message]:
-    """Return what the buyer has to review again before ordering. A lower total needs no review.
+    """Return what the buyer has to review again before ordering.
 
     *methods* are the shipping methods that the buyer chose, by seller. Raises InvalidInputError.
     """
@@ -181,6 +197,7 @@ def list_changes(
     changes = list(_describe_item_changes(review, seen))
     if not changes and [(row.member, row.items) for row in seen] != [(row.member, row.items) for row in current]:
         changes.append(Message("Your cart has changed."))
+    changes += _describe_changed_goods(review, form)
     seen_by_key = {_get_order_key(order): order for order in seen}
     for order in current:
         partner = review.partners[order.member]
@@ -193,10 +210,8 @@ def list_changes(
         ):
             text = Message("{name} no longer offers your delivery method for this order.", name=partner.name)
             changes.append(text)
-        if compare_totals and order.max_total and before.max_total and order.max_total.minor > before.max_total.minor:
-            old, new = (format_money(total.minor, total.currency) for total in (before.max_total, order.max_total))
-            text = Message("Your total with {name} is now {new} instead of {old}.", name=partner.name, old=old, new=new)
-            changes.append(text)
+        if compare_totals and (change := _describe_new_terms(review, form, before, order)):
+            changes.append(change)
         if form.get(f"legal_{order.member}", "") != partner.legal_version:
             changes.append(Message("{name} has changed their legal texts.", name=partner.name))
     if compare_totals:
@@ -258,6 +273,44 @@ def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dic
     return asdict(address)
 
 
+def _fingerprint(*values: object) -> str:
+    return sha256(msgspec.json.encode(values)).hexdigest()[:20]
+
+
+def _fingerprint_terms(part: SellerCartSchema, method: ShippingOptionSchema) -> str:
+    prices = [(line.sku, line.amount, line.deposit) for line in part.lines if line.quantity]
+    # Other buyers fill the days, so only the chosen one is checked.
+    return _fingerprint(part.member, prices, replace(method, delivery_days=None), part.payment_methods)
+
+
+def _describe_changed_goods(review: CheckoutReview, form: Mapping[str, str]) -> Iterator[Message]:
+    seen = set(form.get("seen_goods", "").split())
+    for fingerprint, title in review.titles_by_fingerprint.items():
+        if fingerprint not in seen:
+            yield Message("The name, size or kind of '{title}' is new. Check it before you order.", title=title)
+
+
+def _describe_new_terms(
+    review: CheckoutReview, form: Mapping[str, str], before: SellerOrderInput, order: SellerOrderInput
+) -> Message | None:
+    old = before.max_total
+    new = order.max_total
+    if old is None or new is None:  # The buyer will review a quote.
+        return None
+    has_chosen_cheaper_method = new.minor < old.minor and order.shipping_method != before.shipping_method
+    if (new == old or has_chosen_cheaper_method) and review.has_seen_terms(form, order):
+        return None
+    name = review.partners[order.member].name
+    if new == old:
+        return Message("The prices, delivery or payment terms of {name} have changed.", name=name)
+    return Message(
+        "Your total with {name} is now {new} instead of {old}.",
+        name=name,
+        old=format_money(old.minor, old.currency),
+        new=format_money(new.minor, new.currency),
+    )
+
+
 def _describe_missing_days(review: CheckoutReview) -> Iterator[Message]:
     missing = {
         part.member: part.member_name
@@ -309,6 +362,7 @@ def _build_order(part: SellerCartSchema, via: StorefrontReferral | None, day: st
             if line.quantity or part.needs_quote
         ),
         max_total=None if total is None else MoneyInput(minor=total.minor, currency=total.currency),
+        goods=part.goods,
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
         discount_key=part.discount_key,
