@@ -46,17 +46,16 @@ class ListPricer:
     catalog: CatalogReader
     location: SearchLocation | None = None
     postcode: str = ""
+    campaign_id: str = ""
+    """The campaign that the buyer has followed, whose code their cart will get."""
 
-    def price_proposal(self, matches: Sequence[LineMatch], campaign_id: str = "") -> CartEstimateResponse:
-        """Return the cost of the proposed products, with the shipping methods and the campaign of a new cart."""
+    def price_proposal(self, matches: Sequence[LineMatch]) -> CartEstimateResponse:
+        """Return the cost of the proposed products, with the shipping methods of a new cart."""
         offers = (match.proposed_product.best_offer for match in matches if match.proposed_product)
-        cart = ShoppingCart(_merge_offers(offers))
-        if campaign_id and (keys := find_campaign_keys.run_until_result(self.tx, self.context, campaign_id, cart)):
-            cart = replace(cart, discount_keys=keys)
-        return self._estimate(cart)
+        return self._estimate(ShoppingCart(_merge_offers(offers)))
 
     def price_trip(self, trip: ShoppingTrip) -> ShoppingTrip:
-        """Return a plan with what the planner leaves out: tax on net prices, deposits, and fees that go by weight."""
+        """Return a plan with what the planner leaves out: tax on net prices, deposits, codes and fees by weight."""
         estimate = self._estimate(build_trip_cart(trip))
         orders = {order.member: order for order in estimate.seller_carts}
         if any(order.total is None for order in orders.values()):
@@ -68,12 +67,16 @@ class ListPricer:
             deliveries=deliveries,
             goods_minor=sum(line.amount.minor for line in lines if line.amount),
             deposit_minor=sum(line.deposit.minor for line in lines if line.deposit),
+            discount_minor=-sum(order.discount.minor for order in orders.values() if order.discount),
             delivery_minor=sum(order.shipping_methods[order.selected_method].fee.minor for order in orders.values()),
         )
         total_minor = sum(total.minor for total in estimate.totals)
         return structs.replace(before_tax, added_tax_minor=total_minor - before_tax.paid_minor)
 
     def _estimate(self, cart: ShoppingCart) -> CartEstimateResponse:
+        if self.campaign_id:
+            keys = find_campaign_keys.run_until_result(self.tx, self.context, self.campaign_id, cart)
+            cart = replace(cart, discount_keys=keys or {})
         destination = build_destination("", self.location) | {"postcode": self.postcode}
         parts = estimate_cart(self.tx, self.context, cart, destination, customer_id=self.catalog.customer_id)
         return CartEstimateResponse(

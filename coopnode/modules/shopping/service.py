@@ -112,6 +112,7 @@ class ShoppingService(ModuleService[NodeRuntime]):
         solver_time_s: int = 0,
         *,
         customer_id: bytes | None = None,
+        campaign_id: str = "",
     ) -> Mapping[PlanningMode, ShoppingTrip]:
         """Return one shopping trip plan per optimization goal. The goal `mode` gets the most computing time.
 
@@ -137,7 +138,7 @@ class ShoppingService(ModuleService[NodeRuntime]):
 
         def price(tx: Transaction) -> dict[PlanningMode, ShoppingTrip]:
             catalog = open_catalog(tx, self.node.context, self.node.catalog_cache, customer_id)
-            pricer = ListPricer(tx, self.node.context, catalog, trip.end or trip.start, trip.postcode)
+            pricer = ListPricer(tx, self.node.context, catalog, trip.end or trip.start, trip.postcode, campaign_id)
             return {key: pricer.price_trip(plan) for key, plan in plans.items()}
 
         return await self.node.read(price)

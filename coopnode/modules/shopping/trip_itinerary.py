@@ -96,11 +96,13 @@ class ShoppingTrip(Struct, frozen=True):
     added_tax_minor: int = 0
     """On net prices."""
     deposit_minor: int = 0
+    discount_minor: int = 0
+    """What a campaign's code takes off the goods."""
 
     @property
     def paid_minor(self) -> int:
         """The total paid to the shops."""
-        return self.goods_minor + self.delivery_minor + self.deposit_minor + self.added_tax_minor
+        return self.goods_minor - self.discount_minor + self.delivery_minor + self.deposit_minor + self.added_tax_minor
 
     def is_same_trip(self, other: ShoppingTrip) -> bool:
         """Return whether both plans buy the same goods in the same way, possibly in the opposite direction."""

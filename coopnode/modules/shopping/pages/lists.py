@@ -75,14 +75,13 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             matches = await node.services.get(ShoppingService).ask_partners(matches)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            pricer = ListPricer(tx, node.context, catalog, campaign_id=get_campaign_id(node, request))
             return {
                 "shopping_list": shopping_list,
                 "encoded_list": models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
-                "estimate": ListPricer(tx, node.context, catalog).price_proposal(
-                    matches, get_campaign_id(node, request)
-                ),
+                "estimate": pricer.price_proposal(matches),
                 "is_repriced": is_repriced,
                 "asks_partners": asks_partners,
                 "coverage": catalog.get_coverage(),

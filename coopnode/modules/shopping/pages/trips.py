@@ -36,6 +36,7 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters
 from coopnode.shop.cart.models import ShoppingCart
+from coopnode.shop.cart.pages.cart import get_campaign_id
 from coopnode.shop.products import maps
 from coopnode.shop.products.locations import LocationLookup, look_up_location
 from coopnode.shop.products.maps import MapMarker
@@ -187,7 +188,14 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         customer_id = await find_customer_id(node, request)
         matches = await service.match_list(shopping_list, query, customer_id=customer_id, departure=trip.departure)
         solver_time_s = GUEST_SOLVER_S if trip_form["optimize"] else 0
-        plans = await service.plan_trip(matches, trip, trip_form.mode, solver_time_s, customer_id=customer_id)
+        plans = await service.plan_trip(
+            matches,
+            trip,
+            trip_form.mode,
+            solver_time_s,
+            customer_id=customer_id,
+            campaign_id=get_campaign_id(node, request),
+        )
         item_count = sum(match.preference != SKIP_LINE for match in matches)
         return _PlannedTrips(shopping_list, start, trip, plans, plans[trip_form.mode], item_count)
 
