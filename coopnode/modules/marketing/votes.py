@@ -7,6 +7,7 @@ and read what they decide. See protocol/spec/catalog.md, section 1.15.
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance import offices
@@ -14,27 +15,49 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.effects import MOTION
 
-_DECISION_LINE = re.compile(r"(?P<verb>Show|Stop showing) \[this promotion\]\((?P<path>[a-z0-9/#]+)\) on every site\.")
+_DECISION_LINE = re.compile(
+    r"(?P<verb>Show|Stop showing) \[this promotion\]"
+    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})(\?version=(?P<version>[0-9a-f]{32}))?\)"
+    r" on every site\."
+)
 
 
-def format_decision(path: str, details: str, *, is_shown: bool) -> str:
-    """Return the text of a proposal about the promotion that voters can see at *path*."""
+class PromotionDecision(NamedTuple):
+    """What a proposal decides about the promotion that voters can see at `path`."""
+
+    path: str
+    is_shown: bool
+    version: str
+    """Of a campaign, so that its starter cannot put something else on every home page afterwards."""
+
+
+def format_decision(path: str, details: str, *, is_shown: bool, version: str = "") -> str:
+    """Return the text of a proposal for a `PromotionDecision`."""
     verb = "Show" if is_shown else "Stop showing"
-    return f"{verb} [this promotion]({path}) on every site.\n\n{details}"
+    link = f"{path}?version={version}" if version else path
+    return f"{verb} [this promotion]({link}) on every site.\n\n{details}"
 
 
-def find_approved_proposer(tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str) -> bytes | None:
-    """Return who proposed the latest decision about the promotion at *path*, or None unless it is to show it."""
-    return catalog.get_or_compute("promotion decisions", lambda: _load_decisions(tx, context)).get(path)
+def parse_decision(text: str) -> PromotionDecision | None:
+    """Return what a proposal's text decides, or None if it is not about a promotion."""
+    match = _DECISION_LINE.fullmatch(text.partition("\n")[0].rstrip())
+    return PromotionDecision(match["path"], match["verb"] == "Show", match["version"] or "") if match else None
 
 
-def _load_decisions(tx: Transaction, context: NodeContext) -> dict[str, bytes | None]:
-    decisions = {}
+def find_approved_proposer(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str, version: str = ""
+) -> bytes | None:
+    """Return who proposed the latest decision about the promotion at *path*, or None unless it shows this version."""
+    proposers = catalog.get_or_compute("promotion decisions", lambda: _load_latest_decisions(tx, context))
+    return proposers.get(PromotionDecision(path, is_shown=True, version=version))
+
+
+def _load_latest_decisions(tx: Transaction, context: NodeContext) -> dict[PromotionDecision, bytes]:
+    by_path = {}
     for proposal, _outcome in offices.list_passed_proposals(tx, context.require_coop()):
         # A choice among options passes whichever of them wins.
         if proposal.effect["kind"] not in ("resolve", "spend") or proposal.fields["method"] != MOTION:
             continue
-        first_line = proposal.fields.get("text", "").partition("\n")[0].rstrip()
-        if match := _DECISION_LINE.fullmatch(first_line):
-            decisions[match["path"]] = proposal.member_id if match["verb"] == "Show" else None
-    return decisions
+        if decision := parse_decision(proposal.fields.get("text", "")):
+            by_path[decision.path] = (decision, proposal.member_id)
+    return dict(by_path.values())

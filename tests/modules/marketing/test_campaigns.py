@@ -23,6 +23,7 @@ from coopnode.shop.cart import checkout_service
 from coopnode.shop.discounts import codes
 from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, RemoveDiscountCode, SetDiscountCode
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.treasury.reports import list_approved_spending
 from tests.support import voting
 from tests.support.admin_session import log_in_admin
@@ -148,6 +149,29 @@ def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEn
     assert not get_campaign(env)["offers"]
 
 
+def test_only_the_starter_edits_and_all_offers_stay(env: OrderEnvironment) -> None:
+    run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
+    edited = get_campaign(env) | {"text": "Just in."}
+    with pytest.raises(NodeError, match="Only the member who started"):
+        run(env, "anna", schemas.EditCampaign, text="Mine.")
+    run(env, "cara", schemas.EditCampaign, text="Just in.")
+    assert get_campaign(env) == edited
+    run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
+    assert get_campaign(env) == edited
+
+
+def test_latest_vote_features_only_the_version_that_it_names(env: OrderEnvironment) -> None:
+    pass_proposal(env)
+    with pytest.raises(NodeError, match="leaves the home pages"):
+        run(env, "cara", schemas.EditCampaign, text="Just in.")
+    for text, is_featured in (("Just in.", False), ("Fresh in.", True), ("Just in.", False)):
+        run(env, "cara", schemas.EditCampaign, text=text, unfeature=True)
+        assert get_campaign(env)["is_featured"] is is_featured
+    pass_proposal(env)
+    assert get_campaign(env)["is_featured"]
+    assert not run(env, "cara", schemas.EditCampaign, text="Fresh in.", unfeature=True)["is_featured"]
+
+
 def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: OrderEnvironment) -> None:
     context = env.net["anna"].context
     (record,) = context.database.read(own_records.get_own_records, context, "discount-code").values()
@@ -155,7 +179,8 @@ def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: Order
 
 
 def test_only_an_explicit_motion_features_a_campaign(env: OrderEnvironment) -> None:
-    text = votes.format_decision(get_campaign(env)["path"], "", is_shown=True)
+    campaign = get_campaign(env)
+    text = votes.format_decision(campaign["path"], "", is_shown=True, version=campaign["id"])
     voting.run_poll(env.net, ALL_YES, text=f"Let us never do this:\n{text}")
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "Never"), text=text, options=["Now", "Never"])
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "no"), text=text)
@@ -200,7 +225,12 @@ async def test_admin_pages_start_join_propose_and_leave(env: OrderEnvironment) -
         assert "FETE-" in parse_page(await node.get(f"{public_path}/poster")).text
         assert (await admin.post_form(f"{path}/propose", budget="5")).status == 400
         proposal = await admin.get((await admin.post_form(f"{path}/propose")).headers["Location"])
-        assert f'href="{public_path}"' in proposal.text
+        (link,) = (href for href in parse_page(proposal).attribute_values("a", "href") if href.startswith(public_path))
+        assert (await node.get(link)).status == 303
+        assert "Enter a title" in parse_page(await admin.post_form(f"{path}/edit", title=" "), 400).text
+        await admin.post_form(f"{path}/edit", title="Spring fair", text="")
+        assert "Spring fair" in parse_page(await node.get(f"{public_path}/poster")).text
+        assert "edited since the proposal" in parse_page(await node.get(link), 404).text
         await admin.post_form(f"{path}/leave")
         assert (await node.get(public_path)).status == 404
 
@@ -251,6 +281,7 @@ async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(en
 async def test_page_and_shopping_list_show_the_campaign_price(env: OrderEnvironment) -> None:
     cheese = {"title": "Gouda", "price_minor": 2_000, "currency": "EUR", "unit": "KGM"}
     env.net.run_operation("bert", rpc(AddListing), sku="gouda", listing=cheese, quantity_milli=5_000)
+    env.net.run_operation("bert", rpc(SetShippingMethod), name="Van", fee_minor=0, currency="EUR")
     run(env, "bert", schemas.JoinCampaign, skus=["gouda"], percent="10")
     campaign = get_campaign(env)
     async with serve_member(env.net, "bert") as node:
@@ -259,6 +290,8 @@ async def test_page_and_shopping_list_show_the_campaign_price(env: OrderEnvironm
         assert "Path=/;" in link.headers["Set-Cookie"]
         assert "€18.00 / kg Regular price €20.00" in (await guest.page(link.headers["Location"])).text
         assert "Total €36.00" in parse_page(await guest.post("/list", {"text": "2 kg gouda"})).text
+        plan = parse_page(await guest.post("/list/plan", {"text": "2 kg gouda"}))
+        assert "€36.00 for all items (after €4.00 discount)" in plan.text
 
         await guest.add_to_cart((env.net["bert"].member_id.hex(), "gouda", 1))
         await node.perform(rpc(AddListing), sku="gouda", listing=cheese, quantity_milli=0)

@@ -1,4 +1,4 @@
-"""Start, join and leave campaigns, propose them to the members, and report this shop's results."""
+"""Start, edit, join and leave campaigns, propose them to the members, and report this shop's results."""
 
 from __future__ import annotations
 
@@ -53,6 +53,7 @@ def get_campaign(tx: Transaction, context: NodeContext, request: schemas.GetCamp
     return schemas.CampaignReport(
         campaign=reader.build_view(campaign),
         is_participant=context.member_id in campaign.publishers,
+        is_starter=campaign.content.starter == context.member_id,
         own_offer=None if own is None else build_code_view(tx, context, own),
         results=_sum_sales(tx, get_code(campaign)),
     )
@@ -61,18 +62,37 @@ def get_campaign(tx: Transaction, context: NodeContext, request: schemas.GetCamp
 def add_campaign(tx: Transaction, context: NodeContext, request: schemas.AddCampaign) -> CampaignSchema:
     """Start a campaign. Raises InvalidInputError."""
     common = promotions.parse_content(context, request.title, request.first_day, request.last_day, request.image)
-    text = request.text.strip()
-    if len(text) > promotions.MAX_TEXT_CHARS:
-        raise InvalidInputError("Shorten the text to {limit} characters.", limit=promotions.MAX_TEXT_CHARS).for_field(
-            "text"
-        )
+    text = _parse_text(request.text)
     prefix = normalize_code(request.code_prefix) or _suggest_prefix(common.title)
     if not re.match(promotions.CODE_PREFIX_PATTERN, prefix):
         raise InvalidInputError("Use up to 20 letters from A to Z and digits.").for_field("code_prefix")
-    content = promotions.CampaignContent(**asdict(common), text=text, code_prefix=prefix)
+    content = promotions.CampaignContent(**asdict(common), text=text, code_prefix=prefix, starter=context.member_id)
     campaign_id = promotions.add_promotion(tx, context, content)
     reader = CampaignReader(tx, context)
     return reader.build_view(reader.require(campaign_id))
+
+
+def edit_campaign(tx: Transaction, context: NodeContext, request: schemas.EditCampaign) -> CampaignSchema:
+    """Change a campaign's title, text or image. Its link, code, dates and offers stay. Raises NodeError."""
+    campaign = _require_open(tx, context, request.campaign)
+    content = campaign.content
+    if content.starter != context.member_id:
+        raise NodeError("Only the member who started this campaign can edit it.")
+    kept_image = None if request.remove_image else content.image
+    edit = promotions.CampaignEdit(
+        title=content.title if request.title is None else promotions.parse_title(request.title),
+        text=content.text if request.text is None else _parse_text(request.text),
+        image=promotions.parse_image(context, request.image) if request.image else kept_image,
+    )
+    encoded = promotions.encode_edit(campaign, edit)
+    is_featured = CampaignReader(tx, context).build_view(campaign).is_featured
+    if is_featured and encoded != campaign.edit and not request.unfeature:
+        raise InvalidInputError(
+            "The members voted for this campaign as it is. To edit it, confirm that it leaves the home pages."
+        ).for_field("unfeature")
+    promotions.publish_copy(tx, context, campaign.encoded, campaign.publishers.get(context.member_id, b""), encoded)
+    reader = CampaignReader(tx, context)
+    return reader.build_view(reader.require(campaign.id))
 
 
 def join_campaign(tx: Transaction, context: NodeContext, request: schemas.JoinCampaign) -> DiscountCodeView:
@@ -97,7 +117,8 @@ def join_campaign(tx: Transaction, context: NodeContext, request: schemas.JoinCa
     view = set_discount_code(tx, context, terms)
     own = codes.load_code(tx, code)
     assert own is not None, "it has just been saved"
-    promotions.publish_copy(tx, context, campaign.encoded, own.key)
+    edit = campaign.edit if campaign.content.starter == context.member_id else b""
+    promotions.publish_copy(tx, context, campaign.encoded, own.key, edit)
     return view
 
 
@@ -119,9 +140,17 @@ def propose_campaign(tx: Transaction, context: NodeContext, request: schemas.Pro
     else:
         title = _("Put “{title}” on every home page", title=content.title)
     details = f"{content.first_day} \N{EN DASH} {content.last_day}"
-    text = votes.format_decision(get_path(campaign), details, is_shown=not request.stop)
+    version = "" if request.stop else campaign.version
+    text = votes.format_decision(get_path(campaign), details, is_shown=not request.stop, version=version)
     effect = _parse_budget(request, context.config.currency)
     return create_proposal(tx, context, CreateProposal(title, text, effect, closes=request.closes))
+
+
+def _parse_text(text: str) -> str:
+    if len(text.strip()) > promotions.MAX_TEXT_CHARS:
+        error = InvalidInputError("Shorten the text to {limit} characters.", limit=promotions.MAX_TEXT_CHARS)
+        raise error.for_field("text")
+    return text.strip()
 
 
 def _parse_budget(request: schemas.ProposeCampaign, currency: str) -> ResolveEffect | SpendEffect:
@@ -177,6 +206,7 @@ OPERATIONS = (
     query(schemas.ListCampaigns, list_campaigns),
     query(schemas.GetCampaign, get_campaign),
     mutation(schemas.AddCampaign, add_campaign),
+    mutation(schemas.EditCampaign, edit_campaign),
     mutation(schemas.JoinCampaign, join_campaign),
     mutation(schemas.LeaveCampaign, leave_campaign),
     mutation(schemas.ProposeCampaign, propose_campaign),

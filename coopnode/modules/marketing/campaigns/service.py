@@ -106,7 +106,8 @@ class CampaignReader:
         )
 
     def _is_featured(self, campaign: JointCampaign) -> bool:
-        return votes.find_approved_proposer(self._tx, self._context, self._catalog, get_path(campaign)) is not None
+        path = get_path(campaign)
+        return votes.find_approved_proposer(self._tx, self._context, self._catalog, path, campaign.version) is not None
 
     def _build_offer(self, campaign: JointCampaign, member_id: bytes) -> CampaignOfferSchema | None:
         terms = find_offer(campaign, SellerTerms(self._tx, self._context, member_id))
