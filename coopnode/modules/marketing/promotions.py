@@ -42,7 +42,7 @@ _Text = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
 _DECODING_ERRORS = (ValueError, RecursionError, msgspec.DecodeError)
 
 
-class PromotionImage(Struct, frozen=True, array_like=True):
+class PromotionImage(Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """An image's hash, and the member whose node has it."""
 
     member_id: _MemberId

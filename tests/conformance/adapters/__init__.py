@@ -15,6 +15,7 @@ from tests.conformance.adapters import (
     goal_rooms,
     governance,
     orders,
+    promotions,
     state_proofs,
     treasury,
     tunnel,
@@ -23,7 +24,19 @@ from tests.conformance.adapters.base import VectorInput, VectorOutput
 
 OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
     name.removeprefix("op_"): function
-    for module in (backups, base, belenios, channel, governance, state_proofs, orders, goal_rooms, treasury, tunnel)
+    for module in (
+        backups,
+        base,
+        belenios,
+        channel,
+        governance,
+        state_proofs,
+        orders,
+        promotions,
+        goal_rooms,
+        treasury,
+        tunnel,
+    )
     for name, function in vars(module).items()
     if name.startswith("op_")
 }

@@ -34,6 +34,7 @@ from tests.conformance.vectors import (
     objects,
     orders,
     procedure,
+    promotions,
     proposals,
     seats,
     secret_polls,
@@ -57,6 +58,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "identity": ("core.md 3.1 to 3.4", "identity statements, logs and epoch fencing", objects.build_identity_vectors),
     "statements": ("core.md 3.5, 3.6; identity.md 2", "statements of every kind", objects.build_statement_vectors),
     "records": ("core.md 8.1; catalog.md 1", "record schemas", objects.build_record_vectors),
+    "promotions": ("catalog.md 1.15", "campaigns and advertisements", promotions.build_promotion_vectors),
     "trie": (
         "core.md 4.1, 8.2, 9.5; catalog.md 2.1, 3.2; gossip.md 2.2",
         "roots, chunks, deltas and trie sync",

@@ -1,0 +1,107 @@
+"""Reference for campaigns and advertisements (protocol/spec/catalog.md, section 1.15)."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import date
+from typing import Any
+
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    Validator,
+    VectorInput,
+    VectorOutput,
+    binary,
+    check_fields,
+    decode_lenient,
+    nil_or,
+    one_of,
+    require,
+    sha256,
+    tuple_of,
+    unhex,
+)
+
+
+def matching(pattern: str) -> Validator:
+    return lambda value: require(type(value) is str and bool(re.fullmatch(pattern, value, re.DOTALL)), "out_of_range")
+
+
+def check_day(value: Any) -> None:
+    matching("[0-9]{4}-[0-9]{2}-[0-9]{2}")(value)
+    try:
+        date.fromisoformat(value)
+    except ValueError:
+        raise RejectionError("out_of_range") from None
+
+
+BYTES = binary(0, 16_384)
+TITLE_AND_IMAGE = {"title": matching(".{1,100}"), "image": nil_or(tuple_of(binary(20), binary(32)))}
+COMMON = TITLE_AND_IMAGE | {"kind": one_of("campaign", "advertisement"), "first_day": check_day, "last_day": check_day}
+EDITABLE = TITLE_AND_IMAGE | {"text": matching(".{0,3000}")}
+CAMPAIGN = EDITABLE | {"code_prefix": matching("[A-Z0-9]{1,20}")}
+ADVERTISEMENT = {
+    "sponsor": matching(".{1,200}"),
+    "url": matching("https?://[A-Za-z0-9][!-~]{0,400}"),
+    "contribution": binary(8),
+}
+
+
+def read_map(data: bytes, required: dict[str, Validator], **optional: Validator) -> Any:
+    value, _reader = decode_lenient(data)
+    check_fields(value, required, optional, allow_unknown=True)
+    return value
+
+
+def compute_id(data: bytes) -> str:
+    return sha256(data).hex()[:32]
+
+
+def read_record(key: str, value: bytes) -> Any:
+    record = read_map(value, {"content": BYTES}, discount_key=BYTES, edit=BYTES)
+    require(key == compute_id(record["content"]), "out_of_range")
+    if read_map(record["content"], COMMON)["kind"] == "campaign":
+        read_map(record["content"], CAMPAIGN, starter=nil_or(binary(20)))
+    else:
+        read_map(record["content"], ADVERTISEMENT)
+    return record
+
+
+def describe(key: str, copies: dict[bytes, Any]) -> VectorOutput:
+    data = next(iter(copies.values()))["content"]
+    content = read_map(data, COMMON)
+    campaign = {}
+    if content["kind"] == "campaign":
+        edit = copies.get(content.get("starter"), {}).get("edit", b"")
+        with suppress(RejectionError):
+            content |= {name: value for name, value in read_map(edit, EDITABLE).items() if name in EDITABLE}
+            data += edit
+        ending = key[:4].translate(str.maketrans("0123456789abcdef", "BCDFGHJKMNPRSTXZ"))
+        campaign = {"text": content["text"], "code": f"{content['code_prefix']}-{ending}", "version": compute_id(data)}
+    return {
+        "title": content["title"],
+        "days": [content["first_day"], content["last_day"]],
+        "image": content["image"] and content["image"][1].hex(),
+        "publishers": {member.hex(): record.get("discount_key", b"").hex() for member, record in copies.items()},
+        **campaign,
+    }
+
+
+def op_promotions(inputs: VectorInput) -> VectorOutput:
+    by_id: dict[str, dict[bytes, Any]] = {}
+    for member, key, value in inputs["records"]:
+        with suppress(RejectionError):
+            record = read_record(key, unhex(value))
+            by_id.setdefault(key, {})[unhex(member)] = record
+    return {"promotions": {key: describe(key, copies) for key, copies in by_id.items()}}
+
+
+def op_promotion_decision(inputs: VectorInput) -> VectorOutput:
+    verb, _, rest = inputs["text"].split("\n")[0].rstrip().partition(" [this promotion](")
+    link, _, ending = rest.partition(")")
+    is_link = re.fullmatch(r"(/campaigns/|/admin/advertisements#)[0-9a-f]{32}(\?version=[0-9a-f]{32})?", link)
+    if verb not in ("Show", "Stop showing") or not is_link or ending != " on every site.":
+        return {"decision": None}
+    path, _, version = link.partition("?version=")
+    return {"decision": [path, verb == "Show", version]}

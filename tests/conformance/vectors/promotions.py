@@ -1,0 +1,121 @@
+"""Vectors for campaigns and advertisements (protocol/spec/catalog.md, section 1.15)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from hashlib import sha256
+from typing import Any
+
+from coopnode.protocol.encoding import encode
+from tests.conformance.vectors.builders import PROBLEMS, Vector, make_bytes, make_member_id, make_vector
+from tests.conformance.vectors.messaging import omit_field
+
+ANNA = make_member_id("anna")
+BERT = make_member_id("bert")
+COMMON = {"title": "Harvest", "first_day": "2027-10-01", "last_day": "2027-10-31", "image": None}
+CAMPAIGN = {**COMMON, "kind": "campaign", "text": "Fresh in.", "code_prefix": "HARVEST", "starter": ANNA}
+ADVERTISEMENT = {
+    **COMMON,
+    "kind": "advertisement",
+    "sponsor": "Valley Bank",
+    "url": "https://bank.example",
+    "contribution": make_bytes("contribution", 8),
+}
+EDIT = {"title": "Harvest week", "text": "Just in.", "image": [ANNA, make_bytes("poster", 32)]}
+
+
+def build_promotion_vectors() -> list[Vector]:
+    return [*_iter_content_vectors(), *_iter_copy_vectors(), *_iter_decision_vectors()]
+
+
+def _compute_id(content: object) -> str:
+    return sha256(encode(content)).hexdigest()[:32]
+
+
+def _make_record(member: bytes, content: object, key: str = "", **fields: object) -> list[str]:
+    return [member.hex(), key or _compute_id(content), encode({"content": encode(content), **fields}).hex()]
+
+
+def _make(name: str, description: str, titles: list[Any], *records: list[str]) -> Vector:
+    vector = make_vector(name, description, "promotions", records=list(records))
+    if [promotion["title"] for promotion in vector["out"]["promotions"].values()] != titles:
+        PROBLEMS.append(f"{name}: expected {titles}, got {vector['out']}")
+    return vector
+
+
+def _iter_content_vectors() -> Iterator[Vector]:
+    valid: dict[str, dict[str, Any]] = {
+        "campaign": CAMPAIGN,
+        "campaign without a starter": omit_field(CAMPAIGN, "starter"),
+        "longest title and prefix": CAMPAIGN | {"title": "é" * 100, "code_prefix": "A1" * 10},
+        "unknown field": CAMPAIGN | {"color": "red"},
+        "advertisement": ADVERTISEMENT,
+        "longest url": ADVERTISEMENT | {"url": "http://" + "a" * 401},
+    }
+    invalid = {
+        "content that is no map": [],
+        "unknown kind": CAMPAIGN | {"kind": "raffle"},
+        "empty title": CAMPAIGN | {"title": ""},
+        "title too long": CAMPAIGN | {"title": "a" * 101},
+        "text too long": CAMPAIGN | {"text": "a" * 3_001},
+        "day that does not exist": CAMPAIGN | {"last_day": "2027-02-29"},
+        "day without hyphens": CAMPAIGN | {"first_day": "20271001"},
+        "no image field": omit_field(CAMPAIGN, "image"),
+        "short image hash": CAMPAIGN | {"image": [ANNA, bytes(31)]},
+        "image row too long": CAMPAIGN | {"image": [ANNA, bytes(32), 0]},
+        "lowercase prefix": CAMPAIGN | {"code_prefix": "a"},
+        "prefix too long": CAMPAIGN | {"code_prefix": "A" * 21},
+        "short starter": CAMPAIGN | {"starter": bytes(19)},
+        "empty sponsor": ADVERTISEMENT | {"sponsor": ""},
+        "script as url": ADVERTISEMENT | {"url": "javascript:a"},
+        "url without a host": ADVERTISEMENT | {"url": "https:///a"},
+        "url with a line break": ADVERTISEMENT | {"url": "https://a\n"},
+        "url too long": ADVERTISEMENT | {"url": "http://" + "a" * 402},
+        "short contribution": ADVERTISEMENT | {"contribution": bytes(7)},
+    }
+    for name, content in valid.items():
+        yield _make(name, "is valid", [content["title"]], _make_record(ANNA, content))
+    for name, value in invalid.items():
+        yield _make(name, "counts as absent", [], _make_record(ANNA, value))
+
+
+def _iter_copy_vectors() -> Iterator[Vector]:
+    original = ["Harvest"]
+    edited = ["Harvest week"]
+    offer = _make_record(BERT, CAMPAIGN, discount_key=make_bytes("discount key", 32))
+    altered = _make_record(ANNA, CAMPAIGN | EDIT, _compute_id(CAMPAIGN))
+
+    def edit(fields: object, member: bytes = ANNA, content: object = CAMPAIGN) -> list[str]:
+        return _make_record(member, content, edit=encode(fields))
+
+    yield _make("joined", "copies are one promotion", original, _make_record(ANNA, CAMPAIGN), offer)
+    yield _make("starter gone", "any copy keeps it", original, offer)
+    yield _make("altered copy", "its key is not its hash", original, altered, offer)
+    yield _make("edit", "changes the version, but not the ID or code", edited, edit(EDIT), offer)
+    yield _make("edit read last", "the order of records does not matter", edited, offer, edit(EDIT))
+    yield _make(
+        "edit of the terms", "dates and code stay", edited, edit(EDIT | {"last_day": "2099-01-01", "code_prefix": "A"})
+    )
+    yield _make("edit by another member", "is ignored", original, edit(EDIT, BERT))
+    yield _make("incomplete edit", "is ignored", original, edit(omit_field(EDIT, "text")))
+    yield _make("edit of an advertisement", "is ignored", original, edit(EDIT, ANNA, ADVERTISEMENT | {"starter": ANNA}))
+
+
+def _iter_decision_vectors() -> Iterator[Vector]:
+    version = _compute_id(CAMPAIGN)
+    campaign = f"/campaigns/{version}"
+    advertisement = f"/admin/advertisements#{_compute_id(ADVERTISEMENT)}"
+    line = "{} [this promotion]({}) on every site.".format
+    cases = {
+        "show a campaign": (line("Show", f"{campaign}?version={version}") + "\r\nWhy not?", [campaign, True, version]),
+        "stop a campaign": (line("Stop showing", campaign), [campaign, False, ""]),
+        "show an advertisement": (line("Show", advertisement), [advertisement, True, ""]),
+        "decision on the second line": ("Never:\n" + line("Show", advertisement), None),
+        "words after the decision": (line("Show", advertisement) + " Or not.", None),
+        "link to another site": (line("Show", f"//example{campaign}"), None),
+    }
+    for name, (text, decision) in cases.items():
+        vector = make_vector(name, "is a decision" if decision else "decides nothing", "promotion_decision", text=text)
+        if vector["out"]["decision"] != decision:
+            PROBLEMS.append(f"{name}: expected {decision}, got {vector['out']}")
+        yield vector
