@@ -15,7 +15,7 @@ from tests.system import trade
 from tests.system.clock import POLL_INTERVAL_S, measure_starvation_s
 from tests.system.coop import Coop, list_names
 from tests.system.machine import Machine
-from tests.system.model import BOX_SKU, CAKE_SKU, PRICE_MINOR
+from tests.system.model import BOX_SKU, CAKE_SKU, PRICE_MINOR, CollectingModel, JointCart
 
 MAX_RESPONSE_S = 2.0
 
@@ -180,7 +180,9 @@ def check_books(coop: Coop, seller: Machine) -> None:
         order = sales[summary["customer_name"]]
         view = seller.call("order.show", order=summary["id"], side="seller")
         assert trade.get_numbers(view) == order.numbers, f"{order} is now {trade.get_numbers(view)}"
-        assert view["paid"]["minor"] == order.quantity * PRICE_MINOR, f"{order} shows {view['paid']} as paid"
+        shown = view["paid"]["minor"], view["refunded"]["minor"]
+        paid_minor = order.quantity * PRICE_MINOR + order.refunded_minor
+        assert shown == (paid_minor, order.refunded_minor), f"{order} shows {shown} as paid and refunded"
     orders = [order for order in coop.sales.orders if order.seller == seller.name and not order.is_on_fork]
     uses = Counter(entry for order in orders for entry in enumerate(order.numbers))
     assert max(uses.values(), default=1) == 1, f"{seller} has used a number twice: {uses.most_common(1)}"
@@ -197,6 +199,36 @@ def check_treasury(coop: Coop, site: Machine) -> None:
     for name in coop.members:
         possible = coop.sales.list_possible_revenues(name)
         assert revenues[name] in possible, f"{site} counts {revenues[name]} for {name} instead of {possible}"
+
+
+def check_collecting(coop: Coop, model: CollectingModel) -> None:
+    """The collector, the seller and the buyers all see the model's amounts."""
+    for name in (model.collector, model.seller):
+        (account,) = coop.members[name].call("joint_payment.list")["accounts"]
+        shown = account["owed"]["minor"], account["unpaid"]["minor"]
+        assert shown == (model.owed_minor, model.unpaid_minor), f"{name} shows {account} for {model}"
+    for cart in model.carts:
+        check_joint_cart(coop, cart)
+
+
+def check_joint_cart(coop: Coop, cart: JointCart) -> None:
+    """A buyer sees their orders as accepted, and the right amounts as paid and due."""
+    view = trade.view_checkout(coop, cart.orders[0])
+    statuses = [order["status"] for order in view["orders"]]
+    assert statuses == ["accepted"] * len(cart.orders), f"the buyer sees {cart} as {statuses}"
+    shown = view["joint_payment"]["paid"]["minor"], view["joint_payment"]["balance_due"]["minor"]
+    assert shown == (cart.paid_minor, cart.due_minor), f"the buyer of {cart} sees {shown} as paid and due"
+
+
+def check_statements(coop: Coop, model: CollectingModel, month: str) -> None:
+    """On every node, the month's statements take what is owed from the collector and give it to the seller."""
+    expected = Counter({model.collector: -model.owed_minor, model.seller: model.owed_minor})
+    for member in coop.members.values():
+        report = member.call("treasury.statement", period=month)
+        rows = (row for currency in report["currencies"] for row in currency["members"])
+        shown = Counter({row["member_name"]: row["outstanding"]["minor"] for row in rows})
+        assert shown == expected, f"{member} shows {shown} as outstanding instead of {expected}"
+        assert not report["discrepancies"], f"{member} reports {report['discrepancies']}"
 
 
 def read_minutes(member: Machine) -> str:

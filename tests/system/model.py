@@ -80,6 +80,8 @@ class Order:
     """Whether a thief can answer it in the seller's name."""
     refused_id: str = ""
     """Its ID if a thief has refused it."""
+    refunded_minor: int = 0
+    """For boxes that `quantity` no longer includes."""
 
     @property
     def is_open(self) -> bool:
@@ -137,6 +139,47 @@ class SalesModel:
         lost = [order.quantity for order in self.orders if order.seller == seller and order.is_lost]
         extras = {sum(subset) for size in range(len(lost) + 1) for subset in combinations(lost, size)}
         return {(INITIAL_STOCK - self.get_stock(seller) + extra) * NET_PRICE_MINOR for extra in extras}
+
+
+@dataclass
+class JointCart:
+    """A guest's orders from several members, which they pay at once to the member who runs the site."""
+
+    orders: list[Order]
+    reference: str = ""
+    paid_minor: int = 0
+    """Less refunds."""
+
+    @property
+    def due_minor(self) -> int:
+        """Negative if a refund is due."""
+        return sum(order.quantity for order in self.orders) * PRICE_MINOR - self.paid_minor
+
+
+@dataclass
+class CollectingModel:
+    """The money that one member collects for another. Buyers pay all or nothing."""
+
+    collector: str
+    seller: str
+    carts: list[JointCart] = field(default_factory=list)
+    passed_on_minor: int = 0
+    """Directly or through the treasury."""
+
+    @property
+    def owed_minor(self) -> int:
+        """By the collector to the seller."""
+        return self._sum_sales(cart for cart in self.carts if cart.paid_minor) - self.passed_on_minor
+
+    @property
+    def unpaid_minor(self) -> int:
+        """By buyers, for the seller's goods."""
+        return self._sum_sales(cart for cart in self.carts if not cart.paid_minor)
+
+    def _sum_sales(self, carts: Iterable[JointCart]) -> int:
+        return (
+            sum(order.quantity for cart in carts for order in cart.orders if order.seller == self.seller) * PRICE_MINOR
+        )
 
 
 @dataclass

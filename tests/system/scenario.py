@@ -10,7 +10,7 @@ from pathlib import Path
 from random import Random
 
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
-from tests.system import accidents, checks, operators, trade, votes
+from tests.system import accidents, checks, joint_sales, operators, trade, votes
 from tests.system.coop import Coop
 from tests.system.machine import Machine
 from tests.system.world import DEFAULT_SHIFTS, Shift, World, draw_world
@@ -19,8 +19,6 @@ BACKUP_ROUND_S = 15
 """Long enough for a node to have tried to send its backup."""
 MAX_IDLE_DAYS_FOR_ORDERS = 2
 """With this many in two shifts in a row, a seller still answers within the week for which a buyer waits."""
-MAX_POLL_STEPS = 12
-"""Enough steps of four days for any ordinary poll to end, even if it is extended."""
 
 
 def run_seed(base: Path, seed: int, shift_count: int = DEFAULT_SHIFTS, source: Path | None = None) -> None:
@@ -35,6 +33,8 @@ def run_world(base: Path, world: World, rng: Random, source: Path | None = None)
         for shift in coop.world.shifts:
             _live_shift(coop, shift)
         _reunite(coop)
+        if source is None:  # Another release may lack joint payments.
+            joint_sales.sell_together(coop)
         check_records(coop)
 
 
@@ -148,7 +148,7 @@ def _reunite(coop: Coop) -> None:
     for member in members:
         coop.clock.wait_for(partial(votes.is_active, member), f"{member} to get their vote back")
     last_poll = votes.propose(coop, members, "Last motion")
-    for _ in range(MAX_POLL_STEPS):
+    for _ in range(votes.MAX_POLL_STEPS):
         votes.attend_to_polls(coop, members)
         if all(poll.is_decided for poll in coop.polls):
             break

@@ -31,14 +31,18 @@ def create_order(coop: Coop, seller: Machine, site: Machine) -> Order:
 # Buyers
 
 
-def check_out(coop: Coop, order: Order) -> None:
-    """Send an order from the buyer's own address. Repeating it is harmless. Raises like `Machine.http`."""
-    cart = {
-        "member": coop.members[order.seller].member_id,
-        "items": [{"sku": BOX_SKU, "quantity": order.quantity}],
-        "max_total": {"minor": order.quantity * PRICE_MINOR, "currency": "EUR"},
-    }
-    body = {"orders": [cart], "customer": {"name": order.customer}, "access_token": _get_token(order)}
+def check_out(coop: Coop, order: Order, *others: Order, payment_method: str = "") -> None:
+    """Send a buyer's orders from their own address. Repeating it is harmless. Raises like `Machine.http`."""
+    parts = [
+        {
+            "member": coop.members[part.seller].member_id,
+            "items": [{"sku": BOX_SKU, "quantity": part.quantity}],
+            "max_total": {"minor": part.quantity * PRICE_MINOR, "currency": "EUR"},
+            "payment_method": payment_method,
+        }
+        for part in (order, *others)
+    ]
+    body = {"orders": parts, "customer": {"name": order.customer}, "access_token": _get_token(order)}
     with _note_confirmation(coop, order):
         assert _visit(coop, order, "/api/v1/checkout", body), f"the site does not offer {order}"
 
@@ -75,16 +79,21 @@ def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -
 
 def wait_for_answer(coop: Coop, order: Order, *answers: str) -> Any:
     """Wait until the buyer sees one of these statuses, and return their view of the order."""
-    page = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")
+    page = view_checkout(coop, order)
     if page is None:
         check_out(coop, order)
 
     def check() -> Any:
-        (view,) = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")["orders"]
+        (view,) = view_checkout(coop, order)["orders"]
         assert view["status"] in answers, f"the buyer sees {order} as {view['status']}"
         return view
 
     return coop.clock.retry(check)
+
+
+def view_checkout(coop: Coop, order: Order) -> Any:
+    """Return what the buyer sees of all their orders, or None if the site does not know them."""
+    return _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")
 
 
 def _visit(coop: Coop, order: Order, path: str, body: object = None) -> Any:
@@ -133,7 +142,7 @@ def complete_orders(coop: Coop, group: Sequence[Machine]) -> None:
             continue
         if not order.may_be_lost:
             wait_for_answer(coop, order, "accepted")
-        order_id = coop.clock.wait_for(partial(_find_answered, seller, order), f"the seller to have {order}")
+        order_id = coop.clock.wait_for(partial(find_answered, seller, order), f"the seller to have {order}")
         seller.call("invoice.issue", order=order_id, billing=BILLING)
         coop.interrupt()
         order.numbers = get_numbers(seller.call("order.submit_action", order=order_id, action="confirm_payment"))
@@ -143,7 +152,7 @@ def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
     """Find out which of the orders that may be lost are. Complete the others, which must stay from now on."""
     for order in coop.sales.orders:
         seller = coop.members[order.seller]
-        if order.may_be_lost and not _find_answered(seller, order):
+        if order.may_be_lost and not find_answered(seller, order):
             coop.log(f"lost, as the model allows: {order.customer} at {order.seller} on {order.site}'s site")
             order.is_lost = True
     complete_orders(coop, group)
@@ -188,6 +197,7 @@ def get_numbers(view: Any) -> tuple[str, ...]:
     return view["number"], *(invoice["number"] for invoice in view["invoices"])
 
 
-def _find_answered(seller: Machine, order: Order) -> str | None:
+def find_answered(seller: Machine, order: Order) -> str | None:
+    """Return an order's ID once the seller has answered it."""
     summaries = list_answered_orders(seller)
     return next((summary["id"] for summary in summaries if summary["customer_name"] == order.customer), None)

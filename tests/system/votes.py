@@ -13,6 +13,8 @@ from tests.system.machine import Machine
 from tests.system.model import Ballot, Poll
 
 RESULTS = ("passed", "enacted", "rejected", "no_quorum")
+MAX_POLL_STEPS = 12
+"""Enough steps of four days for any ordinary poll to end, even if it is extended."""
 
 
 def propose(coop: Coop, voters: Sequence[Machine], title: str, *options: str) -> Poll:
@@ -25,6 +27,26 @@ def propose(coop: Coop, voters: Sequence[Machine], title: str, *options: str) ->
     coop.interrupt()
     coop.polls.append(Poll(title, proposal_id, set(list_names(voters))))
     return coop.polls[-1]
+
+
+def elect(coop: Coop, office: str) -> Machine:
+    """With all nodes running, elect the member who proposes the election, and return them."""
+    members = list(coop.members.values())
+    candidates = (f"--candidate={member.name}" for member in members)
+    poll = propose(coop, members, f"Our {office}", f"--elect={office}", "--no-secret", *candidates)
+    for _ in range(MAX_POLL_STEPS):
+        view = coop.clock.retry(partial(_check_progress, coop, poll, members))
+        state = view["state"]
+        winner = coop.members[view["proposer_name"]]
+        if state == "enacted":
+            poll.is_decided = True
+            return winner
+        if state == "open" and not poll.ballots:
+            for member in members:
+                cast(coop, poll, member, winner.name)
+            _vote(coop, poll, members)  # waits until everyone has the ballots
+        coop.clock.jump(4 * DAY_MS)
+    raise AssertionError(f"{poll} is still {state}")
 
 
 def cast(coop: Coop, poll: Poll, voter: Machine, choice: str) -> None:
