@@ -8,10 +8,11 @@ from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.image_processing import LARGE_SIZE_PX
-from coopnode.modules.marketing.promotions import PromotionContent, PromotionImage, load_promotions
+from coopnode.modules.marketing.promotions import load_promotions
 from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, YEAR_S
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import PromotionContent, PromotionImage
 from coopnode.shop.products.image_proxy import ImageProxy
 
 

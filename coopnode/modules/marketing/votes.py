@@ -6,42 +6,12 @@ and read what they decide. See protocol/spec/catalog.md, section 1.15.
 
 from __future__ import annotations
 
-import re
-from typing import NamedTuple
-
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance import offices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import PromotionDecision, parse_decision
 from coopnode.protocol.governance.effects import MOTION
-
-_DECISION_LINE = re.compile(
-    r"(?P<verb>Show|Stop showing) \[this promotion\]"
-    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})(\?version=(?P<version>[0-9a-f]{32}))?\)"
-    r" on every site\."
-)
-
-
-class PromotionDecision(NamedTuple):
-    """What a proposal decides about the promotion that voters can see at `path`."""
-
-    path: str
-    is_shown: bool
-    version: str
-    """Of a campaign, so that its starter cannot put something else on every home page afterwards."""
-
-
-def format_decision(path: str, details: str, *, is_shown: bool, version: str = "") -> str:
-    """Return the text of a proposal for a `PromotionDecision`."""
-    verb = "Show" if is_shown else "Stop showing"
-    link = f"{path}?version={version}" if version else path
-    return f"{verb} [this promotion]({link}) on every site.\n\n{details}"
-
-
-def parse_decision(text: str) -> PromotionDecision | None:
-    """Return what a proposal's text decides, or None if it is not about a promotion."""
-    match = _DECISION_LINE.fullmatch(text.partition("\n")[0].rstrip())
-    return PromotionDecision(match["path"], match["verb"] == "Show", match["version"] or "") if match else None
 
 
 def find_approved_proposer(

@@ -9,9 +9,10 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.modules.marketing.advertisements import rpc_schemas as schemas
 from coopnode.modules.marketing.advertisements.service import choose_advertisement
-from coopnode.modules.marketing.promotions import AdvertisementContent, load_promotions, publish_copy
+from coopnode.modules.marketing.promotions import load_promotions, publish_copy
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.image_store import ImageStore
+from coopnode.protocol.catalog.promotions import AdvertisementContent
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, ReverseJournalEntry
 from tests.support import voting
 from tests.support.admin_session import log_in_admin

@@ -10,13 +10,14 @@ import pytest
 from msgspec.structs import replace
 
 from coopnode.common.errors import NodeError
-from coopnode.modules.marketing import promotions, votes
+from coopnode.modules.marketing import promotions
 from coopnode.modules.marketing.campaigns import rpc_schemas as schemas
 from coopnode.modules.marketing.campaigns.service import CampaignReader
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import format_decision
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.encoding import decode, encode
 from coopnode.shop.cart import checkout_service
@@ -180,7 +181,7 @@ def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: Order
 
 def test_only_an_explicit_motion_features_a_campaign(env: OrderEnvironment) -> None:
     campaign = get_campaign(env)
-    text = votes.format_decision(campaign["path"], "", is_shown=True, version=campaign["id"])
+    text = format_decision(campaign["path"], "", is_shown=True, version=campaign["id"])
     voting.run_poll(env.net, ALL_YES, text=f"Let us never do this:\n{text}")
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "Never"), text=text, options=["Now", "Never"])
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "no"), text=text)

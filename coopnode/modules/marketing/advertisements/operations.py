@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
-from coopnode.modules.marketing import promotions, votes
+from coopnode.modules.marketing import promotions
 from coopnode.modules.marketing.advertisements import rpc_schemas as schemas
 from coopnode.modules.marketing.advertisements import service
 from coopnode.node.catalog.publication_status import get_publication_status
@@ -21,6 +21,7 @@ from coopnode.node.governance.rpc_schemas import CreateProposal, ProposalView
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import URL_PATTERN, AdvertisementContent, format_decision
 
 ViewT = TypeVar("ViewT", schemas.AdvertisementView, schemas.ContributionView)
 
@@ -35,19 +36,19 @@ def list_advertisements(tx: Transaction, context: NodeContext, _request: object 
 def add_advertisement(tx: Transaction, context: NodeContext, request: schemas.AddAdvertisement) -> ProposalView:
     """Publish an advertisement and submit the proposal to show it. Raises NodeError."""
     common = promotions.parse_content(context, request.title, request.first_day, request.last_day, request.image)
-    if not re.match(promotions.URL_PATTERN, request.url):
+    if not re.match(URL_PATTERN, request.url):
         raise InvalidInputError("Enter a link such as https://example.org, without spaces or accents.").for_field("url")
     if common.image is None:
         raise InvalidInputError("Upload an image.").for_field("file")
     contribution = _require_by_id(list_advertisements(tx, context).contributions, request.contribution)
-    content = promotions.AdvertisementContent(
+    content = AdvertisementContent(
         **asdict(common), sponsor=contribution.sponsor, url=request.url, contribution=bytes.fromhex(contribution.id)
     )
     path = service.get_preview_path(promotions.add_promotion(tx, context, content))
     # The amount stays out of the text, because a co-op's proposals may be public.
     details = f"{content.url}\n{content.first_day} \N{EN DASH} {content.last_day}"
     title = _("Show an advertisement for {name}", name=content.sponsor)
-    text = votes.format_decision(path, details, is_shown=True)
+    text = format_decision(path, details, is_shown=True)
     return create_proposal(tx, context, CreateProposal(title, text, closes=request.closes))
 
 
@@ -56,7 +57,7 @@ def stop_advertisement(tx: Transaction, context: NodeContext, request: schemas.S
     view = _require_by_id(list_advertisements(tx, context).advertisements, request.advertisement)
     # Only the ID is quoted: the advertiser could choose a name that no proposal may contain.
     title = _("End the advertisement {id}", id=view.id[:8])
-    text = votes.format_decision(service.get_preview_path(view.id), view.url, is_shown=False)
+    text = format_decision(service.get_preview_path(view.id), view.url, is_shown=False)
     return create_proposal(tx, context, CreateProposal(title, text, closes=request.closes))
 
 

@@ -10,11 +10,12 @@ from coopnode.modules.marketing.advertisements.rpc_schemas import (
     AdvertisementView,
     ContributionView,
 )
-from coopnode.modules.marketing.promotions import AdvertisementContent, SharedPromotion, load_promotions
+from coopnode.modules.marketing.promotions import get_image_path, get_today, load_promotions
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import AdvertisementContent, SharedPromotion
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.shop.treasury.journal_books import get_payee
 from coopnode.shop.treasury.reports import load_journal
@@ -54,7 +55,7 @@ def choose_advertisement(tx: Transaction, context: NodeContext, catalog: Catalog
     """Return the advertisement to show now. Sponsors get equal time, however many advertisements they have."""
     by_sponsor = defaultdict(list)
     for advertisement in load_promotions(tx, context, catalog, AdvertisementContent).values():
-        if advertisement.content.get_phase(context) != "running":  # saves reading the journal and the votes
+        if advertisement.content.get_phase(get_today(context)) != "running":  # saves reading the journal and the votes
             continue
         view = _build_view(tx, context, catalog, advertisement)
         if view.status == "running":
@@ -71,7 +72,7 @@ def _build_view(
 ) -> AdvertisementView:
     content = advertisement.content
     contribution = load_contributions(tx, context, catalog).get(content.contribution.hex())
-    status: AdvertisementStatus = content.get_phase(context)
+    status: AdvertisementStatus = content.get_phase(get_today(context))
     proposer = votes.find_approved_proposer(tx, context, catalog, get_preview_path(advertisement.id))
     if contribution is None:
         status = "unpaid"
@@ -82,9 +83,9 @@ def _build_view(
         sponsor=content.sponsor,
         title=content.title,
         url=content.url,
-        image_path=advertisement.image_path if context.config.images else "",
-        first_day=str(content.first_day),
-        last_day=str(content.last_day),
+        image_path=get_image_path(advertisement) if context.config.images else "",
+        first_day=content.first_day,
+        last_day=content.last_day,
         status=status,
         contribution=contribution,
         is_own=context.member_id in advertisement.publishers,

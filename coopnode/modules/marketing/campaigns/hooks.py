@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from coopnode.modules.marketing.campaigns.service import find_offer
-from coopnode.modules.marketing.promotions import PROMOTION, CampaignContent, decode_promotion
+from coopnode.modules.marketing.promotions import PROMOTION
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.promotions import CampaignContent, decode_promotion
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.shop.cart import estimate
 from coopnode.shop.cart.models import ShoppingCart

@@ -11,10 +11,11 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price_input
 from coopnode.common.unicode import normalize_unicode
-from coopnode.modules.marketing import promotions, votes
+from coopnode.modules.marketing import promotions
 from coopnode.modules.marketing.campaigns import rpc_schemas as schemas
 from coopnode.modules.marketing.campaigns.schemas import CampaignSchema
-from coopnode.modules.marketing.campaigns.service import CampaignReader, JointCampaign, get_code, get_path
+from coopnode.modules.marketing.campaigns.service import CampaignReader, JointCampaign, get_path
+from coopnode.modules.marketing.promotions import get_today
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import PriceSchema
@@ -24,6 +25,15 @@ from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import (
+    CODE_PREFIX_PATTERN,
+    MAX_TEXT_CHARS,
+    CampaignContent,
+    CampaignEdit,
+    encode_edit,
+    format_decision,
+    get_code,
+)
 from coopnode.protocol.crypto.discount_codes import normalize_code
 from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -40,7 +50,7 @@ def list_campaigns(tx: Transaction, context: NodeContext, _request: schemas.List
     views = [
         reader.build_view(campaign)
         for campaign in reader.campaigns.values()
-        if context.member_id in campaign.publishers or campaign.content.get_phase(context) != "ended"
+        if context.member_id in campaign.publishers or campaign.content.get_phase(get_today(context)) != "ended"
     ]
     return schemas.CampaignList(views)
 
@@ -64,9 +74,9 @@ def add_campaign(tx: Transaction, context: NodeContext, request: schemas.AddCamp
     common = promotions.parse_content(context, request.title, request.first_day, request.last_day, request.image)
     text = _parse_text(request.text)
     prefix = normalize_code(request.code_prefix) or _suggest_prefix(common.title)
-    if not re.match(promotions.CODE_PREFIX_PATTERN, prefix):
+    if not re.match(CODE_PREFIX_PATTERN, prefix):
         raise InvalidInputError("Use up to 20 letters from A to Z and digits.").for_field("code_prefix")
-    content = promotions.CampaignContent(**asdict(common), text=text, code_prefix=prefix, starter=context.member_id)
+    content = CampaignContent(**asdict(common), text=text, code_prefix=prefix, starter=context.member_id)
     campaign_id = promotions.add_promotion(tx, context, content)
     reader = CampaignReader(tx, context)
     return reader.build_view(reader.require(campaign_id))
@@ -79,12 +89,12 @@ def edit_campaign(tx: Transaction, context: NodeContext, request: schemas.EditCa
     if content.starter != context.member_id:
         raise NodeError("Only the member who started this campaign can edit it.")
     kept_image = None if request.remove_image else content.image
-    edit = promotions.CampaignEdit(
+    edit = CampaignEdit(
         title=content.title if request.title is None else promotions.parse_title(request.title),
         text=content.text if request.text is None else _parse_text(request.text),
         image=promotions.parse_image(context, request.image) if request.image else kept_image,
     )
-    encoded = promotions.encode_edit(campaign, edit)
+    encoded = encode_edit(campaign, edit)
     is_featured = CampaignReader(tx, context).build_view(campaign).is_featured
     if is_featured and encoded != campaign.edit and not request.unfeature:
         raise InvalidInputError(
@@ -108,8 +118,8 @@ def join_campaign(tx: Transaction, context: NodeContext, request: schemas.JoinCa
         percent=request.percent,
         amount=request.amount,
         minimum=request.minimum,
-        first_day=str(campaign.content.first_day),
-        last_day=str(campaign.content.last_day),
+        first_day=campaign.content.first_day,
+        last_day=campaign.content.last_day,
         max_uses=request.max_uses,
         skus=request.skus,
         replace=True,
@@ -141,14 +151,14 @@ def propose_campaign(tx: Transaction, context: NodeContext, request: schemas.Pro
         title = _("Put “{title}” on every home page", title=content.title)
     details = f"{content.first_day} \N{EN DASH} {content.last_day}"
     version = "" if request.stop else campaign.version
-    text = votes.format_decision(get_path(campaign), details, is_shown=not request.stop, version=version)
+    text = format_decision(get_path(campaign), details, is_shown=not request.stop, version=version)
     effect = _parse_budget(request, context.config.currency)
     return create_proposal(tx, context, CreateProposal(title, text, effect, closes=request.closes))
 
 
 def _parse_text(text: str) -> str:
-    if len(text.strip()) > promotions.MAX_TEXT_CHARS:
-        error = InvalidInputError("Shorten the text to {limit} characters.", limit=promotions.MAX_TEXT_CHARS)
+    if len(text.strip()) > MAX_TEXT_CHARS:
+        error = InvalidInputError("Shorten the text to {limit} characters.", limit=MAX_TEXT_CHARS)
         raise error.for_field("text")
     return text.strip()
 
@@ -163,7 +173,7 @@ def _parse_budget(request: schemas.ProposeCampaign, currency: str) -> ResolveEff
 
 def _require_open(tx: Transaction, context: NodeContext, text: str) -> JointCampaign:
     campaign = CampaignReader(tx, context).require(text)
-    if campaign.content.get_phase(context) == "ended":
+    if campaign.content.get_phase(get_today(context)) == "ended":
         raise NodeError("This campaign has ended.")
     return campaign
 

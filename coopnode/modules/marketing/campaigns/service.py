@@ -11,24 +11,17 @@ from hashlib import sha256
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.marketing import votes
 from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
-from coopnode.modules.marketing.promotions import CampaignContent, SharedPromotion, get_today, load_promotions
+from coopnode.modules.marketing.promotions import get_image_path, get_today, load_promotions
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.promotions import CampaignContent, SharedPromotion, get_code
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 
 JointCampaign = SharedPromotion[CampaignContent]
-_CODE_LETTERS = "BCDFGHJKMNPRSTXZ"
-"""One for each hex digit. Without vowels and digits, they spell no word or year."""
 _MIN_ID_CHARS = 8
-
-
-def get_code(campaign: JointCampaign) -> str:
-    """Return a campaign's code. Its ending follows from the ID, so it is not one that some shop uses privately."""
-    ending = "".join(_CODE_LETTERS[int(digit, 16)] for digit in campaign.id[:4])
-    return f"{campaign.content.code_prefix}-{ending}"
 
 
 def get_path(campaign: JointCampaign) -> str:
@@ -72,7 +65,7 @@ class CampaignReader:
         views = (
             self.build_view(campaign)
             for campaign in self.campaigns.values()
-            if campaign.content.get_phase(self._context) != "ended"
+            if campaign.content.get_phase(get_today(self._context)) != "ended"
         )
         return [view for view in views if view.offers]
 
@@ -81,25 +74,25 @@ class CampaignReader:
         views = (
             self.build_view(campaign)
             for campaign in self.campaigns.values()
-            if campaign.content.get_phase(self._context) == "running" and self._is_featured(campaign)
+            if campaign.content.get_phase(get_today(self._context)) == "running" and self._is_featured(campaign)
         )
         return [view for view in views if view.offers]
 
     def build_view(self, campaign: JointCampaign) -> CampaignSchema:
         """Return a campaign with its offers. Their order changes daily, so that no shop is always first."""
         content = campaign.content
-        today = str(get_today(self._context)).encode()
+        today = get_today(self._context).encode()
         sellers = sorted(campaign.publishers, key=lambda member_id: sha256(today + member_id).digest())
         return CampaignSchema(
             id=campaign.id,
             path=get_path(campaign),
             title=content.title,
             text=content.text,
-            image_path=campaign.image_path if self._context.config.images else "",
+            image_path=get_image_path(campaign) if self._context.config.images else "",
             code=get_code(campaign),
-            first_day=str(content.first_day),
-            last_day=str(content.last_day),
-            phase=content.get_phase(self._context),
+            first_day=content.first_day,
+            last_day=content.last_day,
+            phase=content.get_phase(get_today(self._context)),
             is_featured=self._is_featured(campaign),
             publisher_names=tuple(map(self._catalog.get_member_name, sellers)),
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),

@@ -1,0 +1,197 @@
+"""Promotions: the catalog records of campaigns and advertisements. See protocol/spec/catalog.md, section 1.15.
+
+A promotion's ID is the hash of its content, so nobody can change the dates and code that others have joined. Everyone
+who takes part publishes a copy, so nobody can take it away from the others either. The copy of a campaign's starter can
+carry an edit of its title, text and image.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from hashlib import sha256
+from typing import Annotated, Generic, Literal, NamedTuple, TypeVar
+
+import msgspec
+from msgspec import Meta, Struct, structs
+from msgspec.structs import replace
+
+MAX_TITLE_CHARS = 100
+MAX_TEXT_CHARS = 3_000
+CODE_PREFIX_PATTERN = r"\A[A-Z0-9]{1,20}\Z"
+URL_PATTERN = r"\Ahttps?://[A-Za-z0-9][!-~]{0,400}\Z"
+PromotionPhase = Literal["upcoming", "running", "ended"]
+_MemberId = Annotated[bytes, Meta(min_length=20, max_length=20)]
+_Title = Annotated[str, Meta(min_length=1, max_length=MAX_TITLE_CHARS)]
+_Text = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
+_Day = Annotated[str, Meta(pattern=r"\A[0-9]{4}-[0-9]{2}-[0-9]{2}\Z")]
+_DECODING_ERRORS = (ValueError, RecursionError, msgspec.DecodeError)
+_CODE_LETTERS = "BCDFGHJKMNPRSTXZ"
+"""One for each hex digit. Without vowels and digits, they spell no word or year."""
+_DECISION_LINE = re.compile(
+    r"(?P<verb>Show|Stop showing) \[this promotion\]"
+    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})(\?version=(?P<version>[0-9a-f]{32}))?\)"
+    r" on every site\."
+)
+
+
+class PromotionImage(Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+    """An image's hash, and the member whose node has it."""
+
+    member_id: _MemberId
+    digest: Annotated[bytes, Meta(min_length=32, max_length=32)]
+
+
+class PromotionContent(Struct, frozen=True, tag_field="kind"):
+    """What all promotions have. Each site reads the days in its own time zone."""
+
+    title: _Title
+    first_day: _Day
+    last_day: _Day
+    image: PromotionImage | None
+
+    def __post_init__(self) -> None:
+        """Raise ValueError for a day that does not exist."""
+        if not (_is_calendar_day(self.first_day) and _is_calendar_day(self.last_day)):
+            raise ValueError("no such day")
+
+    def get_phase(self, today: str) -> PromotionPhase:
+        """Return whether *today*, as YYYY-MM-DD, is before, in or after the period."""
+        if today > self.last_day:
+            return "ended"
+        return "upcoming" if today < self.first_day else "running"
+
+
+class CampaignContent(PromotionContent, frozen=True, tag="campaign"):
+    """A joint campaign. It names no offer and no product: each member adds only their own."""
+
+    text: _Text
+    code_prefix: Annotated[str, Meta(pattern=CODE_PREFIX_PATTERN)]
+    starter: _MemberId | None = None
+    """Who may edit it."""
+
+
+class CampaignEdit(Struct, frozen=True):
+    """What a starter can replace. No offer depends on it."""
+
+    title: _Title
+    text: _Text
+    image: PromotionImage | None
+
+
+class AdvertisementContent(PromotionContent, frozen=True, tag="advertisement"):
+    """An advertisement in return for the journal entry with the ID `contribution`."""
+
+    sponsor: Annotated[str, Meta(min_length=1, max_length=200)]
+    url: Annotated[str, Meta(pattern=URL_PATTERN)]
+    contribution: Annotated[bytes, Meta(min_length=8, max_length=8)]
+
+
+class _PromotionRecord(Struct, frozen=True):
+    content: bytes
+    discount_key: bytes = b""
+    edit: bytes = b""
+
+
+ContentT = TypeVar("ContentT", bound=PromotionContent, covariant=True)
+
+
+class SharedPromotion(Struct, Generic[ContentT], frozen=True):
+    """A promotion with the members who publish it."""
+
+    id: str
+    content: ContentT
+    encoded: bytes
+    """The content as it was hashed, with any fields that this release does not know."""
+    publishers: dict[bytes, bytes]
+    """By member ID, the key of the member's discount code, which is empty if they make no offer."""
+    edit: bytes = b""
+    """The encoded `CampaignEdit` that has been applied to `content`, if any."""
+
+    @property
+    def version(self) -> str:
+        """A hash that changes with each edit."""
+        return compute_id(self.encoded + self.edit)
+
+
+def merge_copies(
+    records: Iterable[tuple[bytes, bytes, bytes]], kind: type[ContentT]
+) -> dict[str, SharedPromotion[ContentT]]:
+    """Return by ID the promotions of a kind in records of (member ID, key, value)."""
+    promotions: dict[str, SharedPromotion[ContentT]] = {}
+    for member_id, key, value in records:
+        if copy := decode_promotion(member_id, key, value, kind):
+            earlier = promotions.get(copy.id, copy)
+            shown = copy if copy.edit else earlier
+            promotions[copy.id] = replace(shown, publishers=earlier.publishers | copy.publishers)
+    return promotions
+
+
+def decode_promotion(
+    member_id: bytes, key: bytes, value: bytes, kind: type[ContentT]
+) -> SharedPromotion[ContentT] | None:
+    """Return one member's copy of a promotion, or None if it is invalid, altered or of another kind."""
+    try:
+        record = msgspec.msgpack.decode(value, type=_PromotionRecord)
+        content: object = msgspec.msgpack.decode(record.content, type=CampaignContent | AdvertisementContent)
+    except _DECODING_ERRORS:
+        return None
+    if not isinstance(content, kind) or key != compute_id(record.content).encode():
+        return None
+    promotion = SharedPromotion(key.decode(), content, record.content, {member_id: record.discount_key})
+    is_starter = isinstance(content, CampaignContent) and content.starter == member_id
+    return _apply_edit(promotion, record.edit) if is_starter and record.edit else promotion
+
+
+def _apply_edit(campaign: SharedPromotion[ContentT], encoded: bytes) -> SharedPromotion[ContentT]:
+    try:
+        edit = msgspec.msgpack.decode(encoded, type=CampaignEdit)
+    except _DECODING_ERRORS:
+        return campaign
+    content = replace(campaign.content, **structs.asdict(edit))
+    return SharedPromotion(campaign.id, content, campaign.encoded, campaign.publishers, encoded)
+
+
+def encode_edit(campaign: SharedPromotion[CampaignContent], edit: CampaignEdit) -> bytes:
+    """Return an edit for `publish_copy`. It is empty if it restores the original, so a vote for that counts again."""
+    original = msgspec.msgpack.decode(campaign.encoded, type=CampaignEdit)
+    return b"" if edit == original else msgspec.msgpack.encode(edit)
+
+
+def compute_id(encoded: bytes) -> str:
+    return sha256(encoded).hexdigest()[:32]
+
+
+def get_code(campaign: SharedPromotion[CampaignContent]) -> str:
+    """Return a campaign's code. Its ending follows from the ID, so it is not one that some shop uses privately."""
+    ending = "".join(_CODE_LETTERS[int(digit, 16)] for digit in campaign.id[:4])
+    return f"{campaign.content.code_prefix}-{ending}"
+
+
+class PromotionDecision(NamedTuple):
+    """What a proposal decides about the promotion that voters can see at `path`."""
+
+    path: str
+    is_shown: bool
+    version: str
+    """Of a campaign, so that its starter cannot put something else on every home page afterwards."""
+
+
+def format_decision(path: str, details: str, *, is_shown: bool, version: str = "") -> str:
+    """Return the text of a proposal for a `PromotionDecision`."""
+    verb = "Show" if is_shown else "Stop showing"
+    link = f"{path}?version={version}" if version else path
+    return f"{verb} [this promotion]({link}) on every site.\n\n{details}"
+
+
+def parse_decision(text: str) -> PromotionDecision | None:
+    """Return what a proposal's text decides, or None if it is not about a promotion."""
+    match = _DECISION_LINE.fullmatch(text.partition("\n")[0].rstrip())
+    return PromotionDecision(match["path"], match["verb"] == "Show", match["version"] or "") if match else None
+
+
+def _is_calendar_day(text: str) -> bool:
+    year, month, day = map(int, text.split("-"))
+    is_leap_year = year % 4 == 0 and (year % 100 != 0 or year % 400 == 0)
+    month_lengths = (31, 28 + is_leap_year, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
+    return year >= 1 and 1 <= month <= len(month_lengths) and 1 <= day <= month_lengths[month - 1]
