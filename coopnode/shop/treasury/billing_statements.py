@@ -212,8 +212,11 @@ def _build_statement_views(
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
             withheld=PriceSchema.from_minor(funded.withheld_minor, currency),
             payable=PriceSchema.from_minor(funded.transfer_minor, currency),
+            uncovered=PriceSchema.from_minor(funded.uncovered_minor, currency),
             can_settle=funded.can_settle,
-            awaited_member_name=catalog.get_member_name(funded.debtor_id) if funded.is_waiting else "",
+            awaited_member_name=catalog.get_member_name(funded.debtor_id)
+            if funded.is_waiting or funded.uncovered_minor
+            else "",
         )
         rows.append(view)
     return sorted(rows, key=lambda row: (row.currency, row.member_name, row.member))

@@ -106,6 +106,11 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
             rows.append(("patronage refunds taken back", summary.clawbacks.text, ""))
         output.print_table(("member", ">balance", ">outstanding"), rows)
         for row in summary.members:
+            if row.uncovered.minor:
+                output.print_line(
+                    f"Unless {row.awaited_member_name} pays, {row.member_name} has to pay in {row.uncovered.text} "
+                    "for other members."
+                )
             if row.withheld.minor:
                 output.print_line(
                     f"Pay {row.member_name} {row.payable.text} now. "
@@ -243,7 +248,7 @@ def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
     if minor := statement.outstanding.minor:
         text = format_minor(abs(minor), statement.currency)
         output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
-    else:
+    elif not statement.uncovered.minor:
         output.print_line("Nothing is outstanding.")
 
 

@@ -27,7 +27,9 @@ class FundedStatement(NamedTuple):
     max_payout_minor: int
     max_fee_refund_minor: int
     debtor_id: bytes
-    """A member whose payment is missing, if `is_waiting`."""
+    """A member whose payment is missing, if `is_waiting` or `uncovered_minor`."""
+    uncovered_minor: int
+    """What this member's creditors lack although no payment is due, because it was set off against unpaid claims."""
 
     @property
     def transfer_minor(self) -> int:
@@ -75,29 +77,32 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
     *fee_refunds* are the fee credits that may be paid back.
     """
     debts = _sum_debts(run.lines)
-    held = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
+    funds = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
+    unpassed = Counter[StatementKey]()
     awaited: dict[StatementKey, bytes] = {}
     overdrawn = defaultdict[str, Counter[bytes]](Counter)
     for key in _cancel_cycles(debts, run.statements):
         member_id, currency = key
         statement = run.statements[key]
         debtor_id = member_id if statement.outstanding_minor < 0 else awaited.get(key, member_id)
-        if (excess_minor := min(-held[key], -statement.net_paid_minor)) > 0:
+        if (excess_minor := min(-funds[key], -statement.net_paid_minor)) > 0:
             overdrawn[currency][debtor_id] += excess_minor
         owed_minor = sum(debts[key].values())
-        passed_minor = max(0, min(held[key], owed_minor))
-        held[key] -= passed_minor
+        passed_minor = max(0, min(funds[key], owed_minor))
+        funds[key] -= passed_minor
+        unpassed[key] = owed_minor - passed_minor
         for creditor, debt_minor in debts[key].items():
-            held[creditor] += debt_minor * passed_minor // owed_minor
+            funds[creditor] += debt_minor * passed_minor // owed_minor
             if passed_minor < owed_minor:
                 awaited.setdefault(creditor, debtor_id)
     funded = {}
     for key, statement in run.statements.items():
         member_id, currency = key
         # Members can rewrite their reports after a payout, so any other claim could be for that same money again.
-        payout_minor = max(0, held[key] - overdrawn[currency].total())
+        payout_minor = max(0, funds[key] - overdrawn[currency].total())
         debtor_id = awaited.get(key) or next(iter(overdrawn[currency]), member_id)
-        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_id)
+        uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor >= 0 else 0
+        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_id, uncovered_minor)
     return funded
 
 

@@ -100,7 +100,7 @@ def compute_refunds(
         for (member_id, code), totals in totals_by_member.items()
         if code == currency
     }
-    # Only release 0.3 records no day. A surplus that it has begun to pay out is not divided anew under later rules.
+    # Only release 0.3 records no day. A surplus that it has begun to pay out is not divided again under later rules.
     keeps_old_rules = first is not None and "day" not in first.record
     if basis == "equal" and not keeps_old_rules:
         traders = {member_id for member_id, _currency in totals_by_member}

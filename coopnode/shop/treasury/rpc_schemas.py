@@ -208,6 +208,8 @@ class MemberStatementView(NamedMember):
     """The part of `outstanding` for which the co-op has not received the money."""
     payable: PriceSchema
     """The rest of `outstanding`."""
+    uncovered: PriceSchema
+    """Debts to other members that are set off against unpaid claims. This member stays liable for them."""
     can_settle: bool
     awaited_member_name: str
     """A member who must pay before this statement is settled in full, or ""."""

@@ -56,6 +56,13 @@ def test_part_payment_is_shared_also_through_a_member_who_owes_nothing() -> None
     assert (list(map(month.settle, "bcd")), month.fund("d").debtor_id) == ([50, 0, 150], b"a")
 
 
+def test_member_stays_liable_for_a_debt_that_an_unpaid_claim_offsets() -> None:
+    month = Month(ba=100, ac=100)
+    assert [month.fund(name).uncovered_minor for name in "abc"] == [100, 0, 0]
+    month.rows["a"].net_paid_minor = 100
+    assert list(map(month.settle, "caba")) == [100, 0, -100, 100]
+
+
 def test_unpaid_sale_pays_no_fee() -> None:
     month = Month(ab=100)
     month.rows["b"].fee_minor = 101
