@@ -82,7 +82,7 @@ def _iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccoun
             *account,
             number=order.number,
             amount_minor=amount_minor,
-            paid_ms=receipts.get_paid_ms(event),
+            paid_ms=receipts.get_paid_ms(order, event),
             sent_ms=billed_ms,
             month=to_month(billed_ms),
         )

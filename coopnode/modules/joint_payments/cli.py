@@ -24,7 +24,7 @@ def _describe_license(row: schemas.CollectingAccountView) -> str:
     if row.is_paused:
         return "paused since a recovery"
     if not row.is_accepted:
-        return "not accepted yet"
+        return "not accepted"
     return "in advance only" if row.advance_only else "in use"
 
 

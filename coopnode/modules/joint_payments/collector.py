@@ -8,12 +8,18 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import NOBODY_COLLECTS, books
-from coopnode.modules.joint_payments.receipts import PaymentShare, find_oldest_funds, list_given_receipts, plan_receipt
+from coopnode.modules.joint_payments.receipts import (
+    PaymentShare,
+    find_oldest_funds,
+    list_given_receipts,
+    plan_late_refund,
+    plan_receipt,
+)
 from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
@@ -44,10 +50,8 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import joint, methods, providers, revocation, status, views
 from coopnode.shop.payments.references import derive_payment_reference
 
-MAX_REVISIONS = 200
-"""Keeps changes of the orders from using up the messages that record the money."""
-MAX_REVISIONS_PER_ORDER = 50
-"""Leaves revisions for the other sellers if one changes an order again and again."""
+MAX_PRICE_CHANGES = 200
+"""Shared equally among a payment's orders, so that no seller can use up the messages that record the money."""
 _IN_PERSON_KINDS = frozenset({status.DOOR, PaymentKind.PICKUP.value})
 
 
@@ -83,7 +87,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     """Index a joint payment, and take the next step that its orders and its money call for."""
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
-    covered = list(iter_covered_orders(tx, payment_id))
+    covered = list(iter_covered_orders(tx, payment_id, payment))
     books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
         tx.table(OrderTable).defer(payment_id, mailbox.context.env.now_ms())
@@ -103,16 +107,32 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
         _send_receipt(mailbox, payment, covered)
 
 
-def iter_covered_orders(tx: Transaction, payment_id: bytes) -> Iterator[CoveredOrder]:
+def iter_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState) -> Iterator[CoveredOrder]:
     """Yield a joint payment's orders in the sequence in which they are paid, except those that were erased."""
-    for row in tx.table(CollectingTable).list_by_payment(payment_id):
+    rows = tx.table(CollectingTable).list_by_payment(payment_id)
+    changes = _count_price_changes(payment)
+    for row in rows:
         thread = load_thread(tx, row.thread_id)
         if (order := reduce_thread(thread)) is None:
             continue
         share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
         if thread.has_gaps or thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE:
             share = share._replace(takes_receipts=False)
+        if changes[row.thread_id.hex()] >= MAX_PRICE_CHANGES // len(rows):
+            # The receipt is the one figure that the seller cannot choose. They settle the rest with the buyer.
+            share = share._replace(claim_minor=share.receipt_minor)
         yield CoveredOrder(row.thread_id, order, share)
+
+
+def _count_price_changes(payment: OrderState) -> Counter[str]:
+    """Return how often each line has got a new price, by SKU."""
+    prices: dict[str, object] = {}
+    changes = Counter[str]()
+    for quote in status.iter_events(payment, OrderEventKind.QUOTE):
+        for line in quote.body["lines"]:
+            changes[line["sku"]] += prices.get(line["sku"]) != line["unit_price_minor"]
+            prices[line["sku"]] = line["unit_price_minor"]
+    return changes
 
 
 def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Message | None:
@@ -133,7 +153,9 @@ def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Mess
 
 def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
     if order.is_collected and (order.number or order.status is OrderStatus.ORDERED):
-        return PaymentShare(get_collectible_minor(order), order.receipt_minor, takes_receipts=True)
+        return PaymentShare(
+            get_collectible_minor(order), order.receipt_minor, takes_receipts=True, released_minor=order.released_minor
+        )
     is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
     is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)
     # The buyer need not wait for a seller who is offline: the order will cost at most what the cart showed.
@@ -147,14 +169,12 @@ def _iter_revision(
     """Yield a new quote if the amounts or the payment details have changed."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
     terms = (covered[0].order.request or {})["joint_payment"]
-    quotes = [event.body for event in status.iter_events(payment, OrderEventKind.QUOTE)]
-    frozen = _find_frozen_prices(quotes)
     lines = [
         QuoteLine(
             sku=row.thread_id.hex(),
             title=catalog.get_member_name(get_party_member_id(row.order.seller)),
             quantity=1,
-            unit_price_minor=frozen.get(row.thread_id.hex(), row.share.claim_minor),
+            unit_price_minor=row.share.claim_minor,
         )
         for row in covered
     ]
@@ -167,19 +187,8 @@ def _iter_revision(
         "payment_methods": [_build_method(mailbox, payment_id, payment, covered)],
         "payment_reference": derive_payment_reference(payment_id),
     }
-    if quote != payment.quote and len(quotes) < MAX_REVISIONS:
+    if quote != payment.quote:
         yield quote
-
-
-def _find_frozen_prices(quotes: Sequence[Mapping[str, Any]]) -> dict[str, int]:
-    """Return, by SKU, the last price of each line that has used up its part of the revisions."""
-    prices: dict[str, int] = {}
-    changes = Counter[str]()
-    for quote in quotes:
-        for line in quote["lines"]:
-            changes[line["sku"]] += prices.get(line["sku"]) != line["unit_price_minor"]
-            prices[line["sku"]] = line["unit_price_minor"]
-    return {sku: price_minor for sku, price_minor in prices.items() if changes[sku] >= MAX_REVISIONS_PER_ORDER}
 
 
 def _build_method(
@@ -276,8 +285,15 @@ def _iter_lost_transactions(payment: OrderState, covered: Sequence[CoveredOrder]
 
 def _send_receipt(mailbox: MessageBox, payment: OrderState, covered: Sequence[CoveredOrder]) -> None:
     transactions = _list_transactions(payment)
-    planned = plan_receipt(payment.paid_minor - payment.refunded_minor, [row.share for row in covered])
-    if planned is None or not transactions:
+    if not transactions:
+        return
+    held_minor = payment.paid_minor - payment.refunded_minor
+    shares = [row.share for row in covered]
+    planned = plan_receipt(held_minor, shares)
+    *_, latest = status.iter_events(payment, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    if planned is None and latest.kind is OrderEventKind.REFUND:  # A chargeback is the collector's own loss.
+        planned = plan_late_refund(held_minor, shares)
+    if planned is None:
         return
     index, total_minor = planned
     order = covered[index].order

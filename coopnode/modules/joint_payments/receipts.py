@@ -32,6 +32,7 @@ class PaymentShare(NamedTuple):
     """What the collector should hold for it."""
     receipt_minor: int = 0
     takes_receipts: bool = False
+    released_minor: int = 0
 
 
 def list_receipts(order: OrderState) -> list[CountedReceipt]:
@@ -46,14 +47,15 @@ def list_given_receipts(order: OrderState) -> list[CountedReceipt]:
         if event.kind is OrderEventKind.QUOTE:
             receipts.clear()
         elif amount_minor := event.body["total_minor"] - sum(receipt.amount_minor for receipt in receipts):
-            receipts.append(CountedReceipt(get_receipt_id(event), amount_minor, get_paid_ms(event), event))
+            receipts.append(CountedReceipt(get_receipt_id(event), amount_minor, get_paid_ms(order, event), event))
     return receipts
 
 
-def get_paid_ms(event: OrderEvent) -> int:
+def get_paid_ms(order: OrderState, event: OrderEvent) -> int:
     """Return when an event says that money moved, within reason, since that goes into the other side's books."""
     sent_ms = event.message.sent_at_ms
-    return max(sent_ms - MAX_BACKDATING_MS, min(event.body["paid_ms"], sent_ms))
+    earliest_ms = max(order.history[0].message.sent_at_ms, sent_ms - MAX_BACKDATING_MS)
+    return min(max(event.body["paid_ms"], earliest_ms), sent_ms)
 
 
 def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
@@ -69,6 +71,15 @@ def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, 
             return index, max(share.claim_minor, share.receipt_minor - missing_minor)
         if share.takes_receipts and share.receipt_minor < share.claim_minor and free_minor > 0:
             return index, min(share.claim_minor, share.receipt_minor + free_minor)
+    return None
+
+
+def plan_late_refund(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
+    """Like `plan_receipt`, for a refund that its seller withdrew or paid directly while the collector was paying it."""
+    missing_minor = sum(share.receipt_minor for share in shares) - held_minor
+    for index, share in enumerate(shares):
+        if share.takes_receipts and (refunded_minor := min(share.released_minor, missing_minor)) > 0:
+            return index, share.receipt_minor - refunded_minor
     return None
 
 

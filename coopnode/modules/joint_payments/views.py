@@ -57,7 +57,7 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
     """Return a joint payment with its orders. Raises NotFoundError."""
     payment = recording.load_sale(tx, context, payment_id)
     catalog = CatalogReader(tx, context)
-    covered = list(iter_covered_orders(tx, payment_id))
+    covered = list(iter_covered_orders(tx, payment_id, payment))
     price = partial(PriceSchema.from_minor, currency=payment.currency)
     customers = (loading.load_guest_contact(tx, context, row.thread_id)[0] for row in covered)
     contacts = (", ".join(filter(None, (row.name, row.email, row.phone))) for row in customers)

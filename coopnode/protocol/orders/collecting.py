@@ -32,16 +32,26 @@ def get_collectible_minor(order: OrderState) -> int:
     return max(0, min(unpaid_minor, limit_minor))
 
 
+def release_surplus(order: OrderState) -> OrderState:
+    """Release what the collector holds beyond need. That is final, because their refund may already be on its way."""
+    if not order.receipt_minor:
+        return order
+    surplus_minor = order.receipt_minor - get_collectible_minor(order)
+    return replace(order, released_minor=max(order.released_minor, surplus_minor))
+
+
 def apply_receipt(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `payment_receipt` event. Raises ProtocolError (invalid_transition, limit_exceeded)."""
     if not order.is_collected:
         raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the seller has licensed no collector for this order")
-    lowest_minor, highest_minor = sorted((order.receipt_minor, get_collectible_minor(order)))
+    lowest_minor = order.receipt_minor - order.released_minor
+    highest_minor = max(order.receipt_minor, get_collectible_minor(order))
     if not lowest_minor <= body["total_minor"] <= highest_minor:
         raise ProtocolError(
             RejectionReason.LIMIT_EXCEEDED, f"the receipt must be for {lowest_minor} to {highest_minor}"
         )
-    return replace(order, receipt_minor=body["total_minor"])
+    released_minor = min(order.released_minor, body["total_minor"] - lowest_minor)
+    return replace(order, receipt_minor=body["total_minor"], released_minor=released_minor)
 
 
 def apply_remittance(order: OrderState, body: EventBody, _: bytes) -> OrderState:

@@ -201,6 +201,8 @@ class OrderState:
     """All confirmed payments and refunds, including those in other currencies."""
     receipt_minor: int = 0
     """The total of the collector's latest receipt under the current quote."""
+    released_minor: int = 0
+    """The part of the receipt that the order has at some time not needed, and that the collector may pay back."""
     remitted_minor: int = 0
     """What the collector has passed on outside the monthly statement, less repayments."""
     dispute: str = ""

@@ -73,11 +73,11 @@ def _apply_event(
     updated = _HANDLERS[kind](order, body, message_id)
     if kind in _OUTDATING_EVENTS and updated.lines != order.lines:
         updated = replace(updated, pending_amendment=None)
-    if next_status is StatusRule.UNCHANGED:
-        return updated
-    return replace(
-        updated, status=_derive_status(updated) if next_status is StatusRule.FROM_QUANTITIES else next_status
-    )
+    if next_status is StatusRule.FROM_QUANTITIES:
+        updated = replace(updated, status=_derive_status(updated))
+    elif next_status is not StatusRule.UNCHANGED:
+        updated = replace(updated, status=next_status)
+    return collecting.release_surplus(updated)
 
 
 # Event handlers
@@ -109,6 +109,7 @@ def _on_quote(order: OrderState, body: QuoteBody, message_id: bytes) -> OrderSta
         placement=None,
         purchase_order_number="",
         receipt_minor=0,
+        released_minor=0,
     )
 
 

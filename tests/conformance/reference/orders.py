@@ -477,7 +477,7 @@ def new_order() -> Order:
     zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
     return {
         **dict.fromkeys(("is_guest", "is_joint", "is_licensed"), False),
-        **dict.fromkeys(("receipt", "acknowledged", "remitted"), 0),
+        **dict.fromkeys(("receipt", "released", "acknowledged", "remitted"), 0),
         "status": "new",
         "quote": None,
         "lines": [],
@@ -587,7 +587,7 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
     check_deposits(body["lines"])
-    order.update(is_licensed=False, receipt=0)
+    order.update(is_licensed=False, receipt=0, released=0)
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
@@ -848,11 +848,16 @@ def collected(order: Order) -> int:
     return int(order["receipt"]) if "number" in order else 0
 
 
+def collectible(order: Order) -> int:
+    limit = max(grand_total(order_totals(order)), collected(order))
+    return int(max(0, min(amount_owed(order) + order["acknowledged"], limit)))
+
+
 def do_payment_receipt(order: Order, body: dict[str, Any], _: bytes) -> None:
     require(order["is_guest"] and order["is_joint"] and order["is_licensed"], "invalid_transition")
-    limit = max(grand_total(order_totals(order)), collected(order))
-    bounds = order["receipt"], max(0, min(amount_owed(order) + order["acknowledged"], limit))
-    require(min(bounds) <= body["total_minor"] <= max(bounds), "limit_exceeded")
+    drop = order["receipt"] - body["total_minor"]
+    require(drop <= order["released"] and (drop >= 0 or body["total_minor"] <= collectible(order)), "limit_exceeded")
+    order["released"] -= max(drop, 0)
     order["receipt"] = body["total_minor"]
 
 
@@ -920,6 +925,8 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
     if event in ("cancel", "withdraw", "shipment", "receive_return") and changed["lines"] != order["lines"]:
         changed["pending"] = None
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
+    if changed["receipt"]:
+        changed["released"] = max(changed["released"], changed["receipt"] - collectible(changed))
     return changed
 
 

@@ -223,8 +223,7 @@ def test_treasury_pays_a_seller_only_after_the_collector_has_paid_in(coop: Colle
 def test_seller_who_keeps_changing_an_order_does_not_hide_anothers_refund(
     coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(collector, "MAX_REVISIONS", 7)
-    monkeypatch.setattr(collector, "MAX_REVISIONS_PER_ORDER", 3)
+    monkeypatch.setattr(collector, "MAX_PRICE_CHANGES", 8)
     cart = coop.check_out(anna=2, cara=1)
     coop.import_transfer(cart, 3_570)
     for _ in range(7):
@@ -234,13 +233,51 @@ def test_seller_who_keeps_changing_an_order_does_not_hide_anothers_refund(
     assert coop.get_balance(cart) == before_minor - 1_190
 
 
+def report_cash(coop: CollectingCoop, order: str, *amounts_minor: int) -> None:
+    for amount_minor in amounts_minor:
+        coop.env.send_event("anna", order, "confirm_payment", amount_minor=amount_minor, method="cash")
+
+
+@pytest.mark.parametrize("max_changes", [6, 8])
+@pytest.mark.parametrize("pays_first", [False, True])
+def test_seller_cannot_choose_the_price_at_which_an_order_stops_changing(
+    coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch, max_changes: int, pays_first: bool
+) -> None:
+    monkeypatch.setattr(collector, "MAX_PRICE_CHANGES", max_changes)
+    cart = coop.check_out(anna=1, bert=1)
+    if pays_first:
+        coop.import_transfer(cart, 2_380)
+    report_cash(coop, cart.orders["anna"], *[1_190, -1_190] * 3)
+    if not pays_first:
+        coop.import_transfer(cart, 1_190)
+    assert (coop.get_balance(cart), coop.list_statuses(cart)[1]) == (0, "paid")
+    assert coop.get_debt("anna") == (1_190 if pays_first else 0)
+
+
+def test_seller_cannot_withdraw_a_refund_that_the_collector_is_paying(coop: CollectingCoop) -> None:
+    cart = coop.check_out(cara=1, anna=1, bert=1)
+    coop.import_transfer(cart, 3_570)
+    report_cash(coop, cart.orders["anna"], 1_190, -1_190)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    assert (coop.get_debt("anna"), coop.get_debt("cara"), coop.get_balance(cart)) == (0, 1_190, 1_190)
+
+
+def test_neither_side_can_date_money_before_the_order(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference, date="2027-03-01")
+    coop.run("cara", schemas.ConfirmRemittance, member="bert", amount="5", date="2027-06-01")
+    for name, period in (("anna", "2027-03"), ("bert", "2027-06")):
+        assert coop.run(name, GetBookReport, period=period)["tables"]["payments"]["rows"] == []
+
+
 def test_receipts_for_a_returning_seller_have_the_dates_of_the_payments(coop: CollectingCoop) -> None:
     coop.env.net.offline.add("anna")
     cart = coop.check_out(anna=2, bert=1)
-    coop.import_transfer(cart, 2_000, "2027-11-30")
-    coop.import_transfer(cart, 1_570, "2027-12-01")
+    set_time(coop.env, "2027-12-04T09:00Z")
+    coop.import_transfer(cart, 2_000, "2027-12-02")
+    coop.import_transfer(cart, 1_570, "2027-12-03")
     coop.switch_on("anna")
-    (row,) = coop.run("anna", GetBookReport, period="2027-11")["tables"]["payments"]["rows"]
+    (row,) = coop.run("anna", GetBookReport, period="2027-12-02..2027-12-02")["tables"]["payments"]["rows"]
     assert row["amounts"][0]["minor"] == 2_000 - 1_190
 
 
@@ -272,11 +309,12 @@ def test_canceling_an_invented_order_draws_no_fee_from_the_treasury(coop: Collec
 def test_offset_is_no_refund_and_leaves_a_late_entry_its_date(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=1, bert=2)
     coop.import_transfer(cart, 1_190)
+    set_time(coop.env, "2027-12-04T09:00Z")
     coop.env.send_event("anna", cart.orders["anna"], "cancel")
     history = [event.description for event in coop.view_as_buyer(cart.token)[0].history]
     assert "€11.90 moved to other orders of the joint payment" in history
     assert coop.list_statuses(cart) == ["", "partly_paid"]
-    coop.import_transfer(cart, 1_190, "2027-11-30")
+    coop.import_transfer(cart, 1_190, "2027-12-02")
     view = coop.view_as_buyer(cart.token)[1]
     assert view.payment.transactions[-1].paid_ms == view.joint_payment.payment.transactions[-1].paid_ms
 

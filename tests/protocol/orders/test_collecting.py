@@ -47,6 +47,7 @@ def test_receipt_reaches_the_statement_only_with_the_acceptance() -> None:
 @given(st.lists(st.sampled_from(STEPS), min_size=4, max_size=10))
 def test_each_side_can_only_charge_itself(steps: list[tuple[OrderSide, str, dict[str, Any]]]) -> None:
     harness = place_collected_order(1_000)
+    least_needed_minor = 2_000
     for side, event, fields in steps:
         before = harness.order
         billed_minor = get_billed_minor(harness)
@@ -55,9 +56,10 @@ def test_each_side_can_only_charge_itself(steps: list[tuple[OrderSide, str, dict
         assert get_billed_minor(harness) == order.collected_minor - order.remitted_minor <= 2_000
         if side is SELLER:
             assert get_billed_minor(harness) <= billed_minor
+        direct_minor = sum(payment.amount_minor for payment in order.payments if not payment.payment_id)
+        least_needed_minor = min(least_needed_minor, order.total.total_minor - direct_minor)
         if order.collected_minor < before.collected_minor:
-            direct_minor = sum(payment.amount_minor for payment in order.payments if not payment.payment_id)
             assert side is BUYER
-            assert order.collected_minor + direct_minor >= order.total.total_minor
+            assert order.collected_minor >= least_needed_minor
     _, reasons = reference.reduce_order([parse_message(message.signed.to_bytes()) for message in harness.messages])
     assert reasons == [event.reason for event in harness.order.history]
