@@ -111,6 +111,8 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
     paid = paid.from_seller("confirm_payment", amount_minor=TOTAL, payment_id="receipt:1")
     reduced = paid.from_seller("cancel", lines=[[1, 2]])
     refunded = reduced.from_seller("refund", amount_minor=950)
+    crossed = receipt(paid.from_seller("cancel").from_seller("refund", amount_minor=TOTAL), 0)
+    acknowledged = crossed.from_seller("refund", amount_minor=TOTAL, payment_id="receipt:2")
     return [
         ("collected", "and acknowledged", paid, "ok"),
         ("receipt without a license", "an ordinary order", receipt(make_accepted(), 1), "invalid_transition"),
@@ -119,6 +121,7 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
         ("receipt taken back", "the order needs the money", receipt(paid, TOTAL - 1), "limit_exceeded"),
         ("refund by the collector", "of canceled goods", receipt(reduced, 2_090), "ok"),
         ("late refund by the collector", "it crossed the seller's own", receipt(refunded, 2_090), "ok"),
+        ("late refund acknowledged", "although the refunds then exceed the payments", acknowledged, "ok"),
         ("refund above the release", "by a cent", receipt(receipt(refunded, 2_090), 2_089), "limit_exceeded"),
         ("remitted and repaid", "each signs what they got", repay(remit(paid, TOTAL), 950), "ok"),
         ("remittance too high", "by a cent", remit(paid, TOTAL + 1), "limit_exceeded"),

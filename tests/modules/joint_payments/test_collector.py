@@ -262,6 +262,17 @@ def test_seller_cannot_withdraw_a_refund_that_the_collector_is_paying(coop: Coll
     assert (coop.get_debt("anna"), coop.get_debt("cara"), coop.get_balance(cart)) == (0, 1_190, 1_190)
 
 
+def test_buyer_whom_both_have_refunded_owes_the_seller(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    books = coop.ask_hledger("anna", "2027-12")
+    assert (coop.get_debt("anna"), books["Assets:Co-op clearing account"]) == (0, 0)
+    assert books["Assets:Accounts receivable"] == 1_190
+
+
 def test_neither_side_can_date_money_before_the_order(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=1, cara=1)
     coop.run("bert", schemas.RecordJointPayment, reference=cart.reference, date="2027-03-01")
