@@ -460,7 +460,9 @@ class RandomHistory:
         return self.year.export(name, month), figures
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 30))])
+@pytest.mark.parametrize(
+    "seed", [pytest.param(seed, marks=() if seed in (0, 1, 6) else pytest.mark.long) for seed in range(30)]
+)
 def test_random_history(year: TradingYear, seed: int) -> None:
     is_central = seed % 3 == 1
     set_policy(year.env.net, "central_billing", "yes" if is_central else "no")

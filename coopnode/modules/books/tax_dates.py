@@ -117,7 +117,8 @@ def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tu
     for month in sorted({get_month(to_date(part.at_ms, zone)) for part in _iter_supplies(order)}):
         match find_missing_document(order, get_month_end(month), zone, now_ms):
             case OrderEventKind.INVOICE, fields:
-                body = {**fields, "number": f"\0{month}", "issued_ms": now_ms}  # No real invoice has this number.
+                number = f"\0{month}"  # No real invoice has it.
+                body = {**fields, "event": OrderEventKind.INVOICE.value, "number": number, "issued_ms": now_ms}
                 with suppress(ProtocolError):
                     order = invoices.apply_invoice(order, cast(EventBody, body), b"")
                     yield fields["booked_ms"], order.invoices[-1].total
