@@ -47,10 +47,12 @@ def iter_entries(
 def iter_subtotals(
     order: OrderState, total: OrderTotal, base: LedgerEntry, home: str
 ) -> Iterator[tuple[TaxRate, LedgerEntry]]:
-    """Yield an entry for each tax and country of a total, given the seller's country. The first has the rounding."""
+    """Yield an entry for each tax and country of a total, given the seller's country."""
     business = tax_ids.get_vat_country(base.party_vat_id) or base.party_vat_id[:2]
     countries = {"K": business, "AE": business, "G": (order.request or {}).get("country", "")}
     parts = list(_split_by_country(order, total))
+    # What makes an order's documents add up to its total belongs to no rate.
+    remainder_minor = total.rounding_minor - sum(part.rounding_minor for _, part in parts)
     last_indexes = {part.tax: index for index, (_, part) in enumerate(parts)}
     for index, (tax_country, part) in enumerate(parts):
         country = countries.get(part.tax.category, tax_country or home)
@@ -60,7 +62,7 @@ def iter_subtotals(
             id=f"{base.id} {index}",
             country=country,
             is_foreign=country != home,
-            rounding_minor=0 if index else total.rounding_minor,
+            rounding_minor=part.rounding_minor + (0 if index else remainder_minor),
             deposit_minor=sum(line.net_minor - line.allowance_net_minor for line in deposits),
         )
         yield part.tax, entry
@@ -159,4 +161,9 @@ def _split_by_country(order: OrderState, total: OrderTotal) -> Iterator[tuple[st
         tax_minor = part.tax.compute_tax(net_minor)
         if net_minor:
             yield "", TaxSubtotal(part.tax, net_minor, tax_minor)
-        yield country, TaxSubtotal(part.tax, part.net_minor - net_minor, part.tax_minor - tax_minor)
+        yield (
+            country,
+            TaxSubtotal(
+                part.tax, part.net_minor - net_minor, part.tax_minor - tax_minor, rounding_minor=part.rounding_minor
+            ),
+        )

@@ -86,7 +86,4 @@ def _build_charges(
 ) -> list[LedgerEntry]:
     total = price_lists.compute_purchase(group_buy, is_received=True)
     base = replace(_start_entry(name, group_buy, day, number), country=get_shop_country(tx, context))
-    return [
-        replace(entry, id=f"{name} {entry.tax_key}", rounding_minor=0 if index else total.rounding_minor)
-        for index, entry in enumerate(map(base.with_subtotal, total.subtotals))
-    ]
+    return [replace(entry, id=f"{name} {entry.tax_key}") for entry in map(base.with_subtotal, total.subtotals)]

@@ -199,6 +199,8 @@ class TaxSubtotal(Struct, frozen=True):
     tax_minor: int
     parts: tuple[NamedTaxAmount, ...] = ()
     """How the tax divides among the rate's parts, if it has any."""
+    rounding_minor: int = 0
+    """What the prices under this rate add to the rounding amount."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,13 +355,13 @@ def compute_total(
         TaxedShare(method.get("name", ""), tax, part_minor, ledger.add(tax, part_minor, is_gross), is_gross)
         for tax, part_minor in _split_by_tax_rate(method["fee_minor"], is_gross, basis)
     ]
-    subtotals, rounding_minor = ledger.close()
+    subtotals = ledger.close()
     return OrderTotal(
         tuple(priced[index] for index in range(len(lines))),
         _sum_allowances(priced.values()),
         tuple(shipping_shares),
         subtotals,
-        rounding_minor,
+        sum(subtotal.rounding_minor for subtotal in subtotals),
     )
 
 
@@ -426,18 +428,17 @@ class _TaxLedger:
         self._sums[tax] = gross_minor + amount_minor, net_minor
         return _round_net(gross_minor + amount_minor, tax) - _round_net(gross_minor, tax)
 
-    def close(self) -> tuple[tuple[TaxSubtotal, ...], int]:
-        """Return the subtotals and the rounding amount."""
+    def close(self) -> tuple[TaxSubtotal, ...]:
+        """Return the subtotals."""
         subtotals = []
-        rounding_minor = 0
         owed = _RunningTaxes()
         added = _RunningTaxes()
         for tax, (gross_minor, net_minor) in sorted(self._sums.items()):
             subtotal = owed.add(tax, _round_net(gross_minor, tax) + net_minor)
-            subtotals.append(subtotal)
             due_minor = gross_minor + net_minor + added.add(tax, net_minor).tax_minor
-            rounding_minor += due_minor - subtotal.net_minor - subtotal.tax_minor
-        return tuple(subtotals), rounding_minor
+            rounding_minor = due_minor - subtotal.net_minor - subtotal.tax_minor
+            subtotals.append(structs.replace(subtotal, rounding_minor=rounding_minor))
+        return tuple(subtotals)
 
 
 def _sum_allowances(lines: Iterable[PricedLine]) -> tuple[TaxedShare, ...]:

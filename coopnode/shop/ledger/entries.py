@@ -129,6 +129,7 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
             ),
             net_minor=subtotal.net_minor,
             tax_minor=subtotal.tax_minor,
+            rounding_minor=subtotal.rounding_minor,
         )
 
     def __neg__(self) -> LedgerEntry:
