@@ -90,7 +90,8 @@ class ClosedPeriods:
             yield from parts
         elif not add_up(parts + undone).is_empty:
             correction = add_up([part for part in parts if part.day < self.open_day] + undone)
-            yield replace(correction, sent_ms=max(part.sent_ms for part in parts))
+            if not correction.is_empty:
+                yield replace(correction, sent_ms=max(part.sent_ms for part in parts))
             yield from (part for part in parts if part.day >= self.open_day)
 
     def _move(self, entry: LedgerEntry) -> LedgerEntry:

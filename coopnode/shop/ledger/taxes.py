@@ -35,6 +35,7 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
             entry - entry,
             id=f"input tax {entry.id}",
             number="",
+            invoice=entry.number,
             party_account=Account.PENDING_INPUT_TAX,
             tax_minor=sum(tax.tax_minor for tax in taxes),
             named_taxes=taxes if entry.named_taxes else (),
