@@ -120,6 +120,36 @@ def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: Tr
     assert [item["amount"]["minor"] for item in statement["sections"][0]["items"]] == [-1_000, 1_000]
 
 
+def test_members_open_year_follows_the_coops_closing(year: TradingYear) -> None:
+    sell_for_cash(year.env, items=PANS)
+    publish_all_accounts(year.env.post)
+    rebate = year.divide_rebate("30")
+    set_time(year.env, "2028-01-08T09:00Z")
+    year.run(COOP, CloseBooks, period="2027", incomplete=True)
+    before = year.export("anna", "2027")
+    with pytest.raises(InvalidInputError, match="2027 are closed"):
+        year.run("cara", ReverseJournalEntry, entry=rebate, reason="Wrong", backdate=True)
+    year.issue_bills("cara", "2027-12")
+    year.record("fee", "5.95", member="anna", date="2027-12-30")
+    assert year.export("anna", "2027") == before
+    assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == 1_000
+
+
+def test_rounding_stays_with_its_rate(year: TradingYear) -> None:
+    for sku, price_minor, tax_bp in (("TEA", 1_070, 700), ("MUG", 1_400, 1_900)):
+        year.run(
+            "anna",
+            AddListing,
+            sku=sku,
+            listing={**FLOUR, "price_minor": price_minor, "tax_bp": tax_bp},
+            quantity_milli=10**6,
+        )
+    sell_for_cash(year.env, items=[{"sku": sku, "quantity": 1} for sku in ("TEA", "MUG")])
+    sales = year.export("anna", "2027", "sales")
+    assert "10.00,0.70,0.00,10.70" in sales
+    assert "11.76,2.23,0.01,14.00" in sales
+
+
 def test_statement_lists_items_that_cancel_out(year: TradingYear) -> None:
     year.env.send_event("anna", sell_for_cash(year.env, items=PANS), "receive_return", lines=[[0, 10]])
     (statement,) = year.run("anna", GetStatement, period="2027-12")["statements"]

@@ -70,12 +70,7 @@ class CoopBooks(JournalBooks):
     @cached_property
     def entries(self) -> list[LedgerEntry]:
         """The entries, oldest first, without the trade between members, which changes no account's balance."""
-        accrued = (
-            self._apply_closings(record_id, entry)
-            for record_id, row in self._iter_accruals()
-            for entry in self._build_charges(row)
-        )
-        booked = _sort_entries((*self.recorded, *accrued))
+        booked = _sort_entries((*self.recorded, *self._accrued))
         return _sort_entries((*booked, *iter_tax_settlements(booked)))
 
     def list_all_entries(self) -> list[LedgerEntry]:
@@ -144,14 +139,14 @@ class CoopBooks(JournalBooks):
         ]
 
     def iter_member_entries(self, closed: Iterable[LedgerEntry] = ()) -> Iterator[LedgerEntry]:
-        """Yield the other side of all that concerns this member, for their own books and closings.
+        """Yield the other side of all that concerns this member, on the days on which the co-op books it.
 
         Those of their *closed* entries whose record is gone from the journal are yielded with nothing charged or paid.
         """
         state = self._context.require_state()
         prefix = f"{self._context.require_coop().coop_id.hex()[:8]} "
         ids = set()
-        for entry in (*(entry for _, entry in self._iter_recorded()), *self._iter_own_accruals()):
+        for entry in (*self.recorded, *self._accrued, *self._iter_invoiced_accruals()):
             if entry.payment_method == OFFSET_METHOD:  # The member has one account for the whole statement.
                 continue
             if entry.order_id == self._context.member_id.hex() and entry.account in _MEMBER_ACCOUNTS:
@@ -173,16 +168,18 @@ class CoopBooks(JournalBooks):
         fee = self._build_accrual(accrual)
         return [fee, self._build_clawback(accrual)] if accrual.clawback_minor else [fee]
 
-    def _iter_own_accruals(self) -> Iterator[LedgerEntry]:
-        """Yield each whole fee, and what each invoice takes off it, which a restored closing may not have known."""
-        for key, fee_minor in self._sum_fees(_ALL_MONTHS)[0].items():
-            if key[0] == self._context.member_id:
-                yield self._build_accrual(FeeAccrual(*key, fee_minor, 0))
-        for key, clawback_minor in self._sum_clawbacks(_ALL_MONTHS).items():
-            yield self._build_clawback(FeeAccrual(*key, 0, 0, clawback_minor))
-        for invoice in self.journal.invoices.values():
-            accrual = FeeAccrual(*_get_fee_key(invoice), -invoice["amount_minor"], 0)
-            yield replace(self._build_accrual(accrual), sent_ms=invoice["at_ms"])
+    @cached_property
+    def _accrued(self) -> list[LedgerEntry]:
+        rows = self._iter_accruals()
+        return [self._apply_closings(record_id, entry) for record_id, row in rows for entry in self._build_charges(row)]
+
+    def _iter_invoiced_accruals(self) -> Iterator[LedgerEntry]:
+        """Yield each invoiced fee and its release. They cancel out, unless a restored closing preceded the invoice."""
+        for record_id, invoice in self.journal.invoices.items():
+            accrual = FeeAccrual(*_get_fee_key(invoice), invoice["amount_minor"], 0)
+            entry = self._apply_closings(record_id, self._build_accrual(accrual))
+            yield entry
+            yield replace(-entry, sent_ms=invoice["at_ms"])
 
     @cached_property
     def _trades(self) -> TradeSnapshot:

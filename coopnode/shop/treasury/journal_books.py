@@ -59,6 +59,10 @@ class JournalBooks:
         """The entries of payments and invoices, on the days on which they are booked."""
         return [self._apply_closings(*row) for row in self._iter_recorded()]
 
+    def get_payment(self, entry_id: bytes) -> LedgerEntry:
+        """Return a journal entry, or its reversal, as it is booked."""
+        return next(entry for entry in self.recorded if entry.id == entry_id.hex())
+
     def sum_other_result(self, year: DateRange, currency: str) -> int:
         """Return what a year's surplus has besides the fees: income less expenses (section 4)."""
         booked = [entry for entry in year.select(self.recorded) if entry.currency == currency]

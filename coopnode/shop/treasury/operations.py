@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import date
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.i18n import Message, to_date
@@ -135,6 +136,8 @@ def reverse_journal_entry(tx: Transaction, context: NodeContext, request: Revers
         raise InvalidInputError("This entry has already been reversed.")
     if not 0 < len(reason.encode()) <= 500 or not reason.isprintable():
         raise InvalidInputError("Enter a short reason for the reversal.")
+    if request.backdate:
+        _require_open_year(CoopBooks(tx, context), matches[0])
     return publish_journal_records(
         tx,
         context,
@@ -145,6 +148,14 @@ def reverse_journal_entry(tx: Transaction, context: NodeContext, request: Revers
             "backdated": request.backdate,
         },
     )
+
+
+def _require_open_year(books: CoopBooks, entry: journal.JournalEntry) -> None:
+    year = books.get_payment(entry.entry_id).day.year
+    if books.closed_until and books.closed_until >= date(year, 12, 31):
+        raise InvalidInputError(
+            "The co-op's books for {year} are closed. Reverse the entry without backdating it.", year=str(year)
+        )
 
 
 def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTreasuryAccount) -> RecordedJournalEntry:
