@@ -156,3 +156,9 @@ def test_recreated_brand_has_no_licenses(coop: InMemoryCoop) -> None:
     coop.run_operation("anna", rpc(RemoveBrand), brand="Valley Bread")
     coop.run_operation("anna", rpc(SetBrand), name="Valley Bread")
     assert get_logo_visibility(coop) == [False] * 3
+
+
+def test_lookalike_name_counts_as_unlicensed_use(coop: InMemoryCoop) -> None:
+    imitation = LOAF | {"brand": "The V\N{CYRILLIC SMALL LETTER A}lley-Bread"}
+    coop.run_operation("bert", rpc(AddListing), sku="loaf", listing=imitation)
+    assert get_logo_visibility(coop) == [False] * 3

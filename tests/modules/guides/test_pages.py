@@ -123,7 +123,7 @@ async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, m
         rpc(SetBrand), name="Valley Bread", description="Baked here.", guide="bread", logo_url="https://v.example/m"
     )
     assert "Co-op brand" not in parse_page(await node.get(location)).text
-    assert "you have no license for this product" in parse_page(await member.get(location)).text
+    assert "This seller has no license" in parse_page(await node.get(location)).text
     await node.perform(rpc(GrantBrandLicense), brand="Valley Bread", member=context.member_id.hex())
     page = parse_page(await node.get(location))
     assert "Valley Bread Co-op brand" in page.text

@@ -29,6 +29,7 @@ from coopnode.node.governance.guide_markup import get_image_name
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.own_records import omit_empty
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.trading_names import get_name_keys
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
@@ -88,14 +89,14 @@ def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
 def get_listing_brand(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: ListingView
 ) -> ListingBrand | None:
-    """Return the co-op brand named by a listing, or None."""
-    brand_name = str(listing.get("brand", "")).strip().casefold()
+    """Return the co-op brand that a listing names or imitates, or None."""
+    brand_name = str(listing.get("brand", "")).strip()
     all_brands: dict[str, CoopBrand] = catalog.get_or_compute("brands", lambda: load_brands(tx, context))
-    coop_brand = next(
-        (coop_brand for coop_brand in all_brands.values() if coop_brand.name.casefold() == brand_name), None
-    )
-    if coop_brand is None:
+    exact = [brand for brand in all_brands.values() if brand.name.casefold() == brand_name.casefold()]
+    matches = exact or [brand for brand in all_brands.values() if get_name_keys(brand.name) & get_name_keys(brand_name)]
+    if not matches:
         return None
+    coop_brand = matches[0]
     grant = coop_brand.licenses.get(listing["member"])
     is_licensed = catalog_office_records.can_use_brand(grant, listing["sku"], listing, context.env.now_ms())
     is_unread = _is_guide_unread(tx, context, bytes.fromhex(listing["member"]), grant or {})
