@@ -19,7 +19,8 @@ from msgspec.structs import replace
 MAX_TITLE_CHARS = 100
 MAX_TEXT_CHARS = 3_000
 CODE_PREFIX_PATTERN = r"\A[A-Z0-9]{1,20}\Z"
-URL_PATTERN = r"\Ahttps?://[A-Za-z0-9][!-~]{0,400}\Z"
+URL_PATTERN = r"\Ahttps?://(?=[!-~]{1,401}\Z)[A-Za-z0-9][A-Za-z0-9.:-]*([/?#].*)?\Z"
+"""Allows no user name, escape or backslash before the path, which could disguise the host from voters."""
 PromotionPhase = Literal["upcoming", "running", "ended"]
 _MemberId = Annotated[bytes, Meta(min_length=20, max_length=20)]
 _Title = Annotated[str, Meta(min_length=1, max_length=MAX_TITLE_CHARS)]

@@ -43,7 +43,7 @@ EDITABLE = TITLE_AND_IMAGE | {"text": matching(".{0,3000}")}
 CAMPAIGN = EDITABLE | {"code_prefix": matching("[A-Z0-9]{1,20}")}
 ADVERTISEMENT = {
     "sponsor": matching(".{1,200}"),
-    "url": matching("https?://[A-Za-z0-9][!-~]{0,400}"),
+    "url": matching("https?://(?=[A-Za-z0-9.:-]+(?:[/?#]|$))[A-Za-z0-9][!-~]{0,400}"),
     "contribution": binary(8),
 }
 

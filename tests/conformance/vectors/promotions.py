@@ -50,6 +50,7 @@ def _iter_content_vectors() -> Iterator[Vector]:
         "longest title and prefix": CAMPAIGN | {"title": "é" * 100, "code_prefix": "A1" * 10},
         "unknown field": CAMPAIGN | {"color": "red"},
         "advertisement": ADVERTISEMENT,
+        "url with a port and @ in its path": ADVERTISEMENT | {"url": "https://social.example:8443/@bank"},
         "longest url": ADVERTISEMENT | {"url": "http://" + "a" * 401},
     }
     invalid = {
@@ -70,6 +71,8 @@ def _iter_content_vectors() -> Iterator[Vector]:
         "script as url": ADVERTISEMENT | {"url": "javascript:a"},
         "url without a host": ADVERTISEMENT | {"url": "https:///a"},
         "url with a line break": ADVERTISEMENT | {"url": "https://a\n"},
+        "url with a user name": ADVERTISEMENT | {"url": "https://bank.example@evil.example/"},
+        "url with an escaped host": ADVERTISEMENT | {"url": "https://bank.example%2eevil.example"},
         "url too long": ADVERTISEMENT | {"url": "http://" + "a" * 402},
         "short contribution": ADVERTISEMENT | {"contribution": bytes(7)},
     }

@@ -37,7 +37,9 @@ def add_advertisement(tx: Transaction, context: NodeContext, request: schemas.Ad
     """Publish an advertisement and submit the proposal to show it. Raises NodeError."""
     common = promotions.parse_content(context, request.title, request.first_day, request.last_day, request.image)
     if not re.match(URL_PATTERN, request.url):
-        raise InvalidInputError("Enter a link such as https://example.org, without spaces or accents.").for_field("url")
+        raise InvalidInputError(
+            "Enter a link such as https://example.org, without spaces, accents or a user name."
+        ).for_field("url")
     if common.image is None:
         raise InvalidInputError("Upload an image.").for_field("file")
     contribution = _require_by_id(list_advertisements(tx, context).contributions, request.contribution)
