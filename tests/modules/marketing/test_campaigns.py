@@ -298,3 +298,20 @@ async def test_page_and_shopping_list_show_the_campaign_price(env: OrderEnvironm
         await node.perform(rpc(AddListing), sku="gouda", listing=cheese, quantity_milli=0)
         reason = f"bert: The code {campaign['code']} is for products that are not available now."
         assert (await guest.page("/cart")).text.count(reason) == 1
+
+
+async def test_campaign_with_the_same_code_does_not_disable_the_original(
+    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    original = get_campaign(env)
+    code = original["code"]
+    monkeypatch.setattr("coopnode.modules.marketing.campaigns.service.get_code", lambda _campaign: code)
+    env.net.run_operation("cara", rpc(schemas.AddCampaign), title="Harvest", last_day="2027-01-16")
+    for text in (code, "Harvest"):
+        assert env.net.run_operation("anna", rpc(schemas.GetCampaign), campaign=text)["campaign"] == original
+    with pytest.raises(NodeError, match=original["id"]):
+        get_campaign(env)
+    async with serve_member(env.net, "bert") as node:
+        page = parse_page(await node.get(f"/campaigns/{code}"))
+    assert original["path"] in page.attribute_values("a", "href")
+    assert "anna" in page.text

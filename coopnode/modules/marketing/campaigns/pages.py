@@ -42,6 +42,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             raise NotFoundError("This campaign has been edited since the proposal, so it needs a new one.")
         return reader.build_view(campaign)
 
+    def load_matches(tx: Transaction, request: web.Request) -> list[CampaignSchema]:
+        reader = CampaignReader(tx, node.context, node.open_catalog(tx))
+        views = map(reader.build_view, reader.find_matches(request.match_info["campaign"]))
+        return sorted(views, key=lambda view: -len(view.offers))
+
     async def list_campaigns(request: web.Request) -> web.Response:
         """Show the running and upcoming campaigns."""
 
@@ -52,6 +57,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def follow_link(request: web.Request) -> web.Response:
         """Put a running campaign's code in the visitor's cart, and go on to its page, which thus needs no cookie."""
+        matches = await node.read(load_matches, request)
+        if len(matches) > 1:
+            return await render_page(node, request, "shop/campaigns.html", lambda _tx, _catalog: {"campaigns": matches})
         campaign = await node.read(load_campaign, request)
         response = see_other(f"{campaign.path}/offers")
         if campaign.phase == "running" and campaign.offers:

@@ -46,18 +46,33 @@ class CampaignReader:
         self._catalog = catalog or CatalogReader(tx, context)
         self.campaigns = load_promotions(tx, context, self._catalog, CampaignContent)
 
-    def require(self, text: str) -> JointCampaign:
-        """Return the campaign with a code, a title or the start of an ID. Raises NodeError for none or several."""
-        # A member could copy an ID or a code as a title, or try texts until they get a featured campaign's code.
+    def find_matches(self, text: str) -> list[JointCampaign]:
+        """Return the campaigns that a code, a title or the start of an ID can mean.
+
+        Any member can copy a title, or try texts until they get another campaign's code. Only what they cannot forge
+        settles a tie: the members' vote, and that this shop takes part.
+        """
         campaigns = self.campaigns.values()
         by_id = [campaign for campaign in campaigns if len(text) >= _MIN_ID_CHARS and campaign.id.startswith(text)]
         by_code = [campaign for campaign in campaigns if get_code(campaign) == text.upper()]
         by_title = [campaign for campaign in campaigns if campaign.content.title.upper() == text.upper()]
         matches = by_id or list(filter(self._is_featured, by_code)) or by_code or by_title
+        return [campaign for campaign in matches if self._context.member_id in campaign.publishers] or matches
+
+    def require(self, text: str) -> JointCampaign:
+        """Return the campaign with a code, a title or the start of an ID. Raises NodeError for none or several."""
+        matches = self.find_matches(text)
         if not matches:
             raise NotFoundError("This campaign does not exist, or has been withdrawn.")
         if len(matches) > 1:
-            raise InvalidInputError("Several campaigns match '{text}'. Enter the ID.", text=truncate_input(text))
+            choices = "; ".join(
+                f"{view.id} ({', '.join(view.publisher_names)})" for view in map(self.build_view, matches)
+            )
+            raise InvalidInputError(
+                "Several campaigns match '{text}'. Enter one of these IDs: {choices}.",
+                text=truncate_input(text),
+                choices=choices,
+            )
         return matches[0]
 
     def list_public(self) -> list[CampaignSchema]:
