@@ -15,6 +15,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_money
 from coopnode.modules.goal_rooms import open_items, parsing, what_if_tables
+from coopnode.modules.goal_rooms.item_access import is_accepted, require_access
 from coopnode.modules.goal_rooms.open_items import get_pending_proposals, is_unanswered_by
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -226,6 +227,8 @@ def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item = resolve_item(actor.room, get_text(form, "key"), COMMITMENT)
     response = get_text(form, "response").lower()
     reason = require_text(form, "reason", _REASON_REQUIRED) if response == "declined" else get_text(form, "reason")
+    if is_accepted(item) and reason:
+        require_access(actor.room, actor.party, item)
     return [edit_item(item, response=response or "accepted", reason=reason)]
 
 
@@ -240,7 +243,7 @@ def hand_over(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     promises = [
         [item.get("text"), item.get("due_ms")]
         for item in room.iter_goal_items(COMMITMENT)
-        if item.get("assignee") in own_side and _is_accepted(item)
+        if item.get("assignee") in own_side and is_accepted(item)
     ]
     change = {"party": party, "proposal": room.adopted_proposal.proposal_id, "text": get_text(form, "text")}
     return [{"type": ChangeKind.HANDOVER, "promises": promises, **change}]
@@ -260,12 +263,8 @@ def _take_over_items(actor: RoomActor, party: bytes) -> Iterator[ChangeDict]:
     for item in open_items.iter_unfinished(actor.room):
         if item.get("assignee") == party and actor.room.outcome is None:
             yield edit_item(item, assignee=actor.party)
-            if _is_accepted(item):
+            if is_accepted(item):
                 yield edit_item(item, response="accepted")
-
-
-def _is_accepted(item: RoomItem) -> bool:
-    return item.is_answered and item.get("response") == "accepted"
 
 
 def _save_item(actor: RoomActor, form: ActionInput, kind: str, label: str, error_message: Message) -> list[ChangeDict]:
@@ -300,4 +299,8 @@ def _drop_empty_changes(changes: list[ChangeDict]) -> list[ChangeDict]:
 
 def _get_edited_item(actor: RoomActor, form: ActionInput, kind: str) -> RoomItem | None:
     """Return the room item that the form's `key` names, or None if the action creates a new one."""
-    return resolve_item(actor.room, key, kind) if (key := get_text(form, "key")) else None
+    if not (key := get_text(form, "key")):
+        return None
+    item = resolve_item(actor.room, key, kind)
+    require_access(actor.room, actor.party, item)
+    return item

@@ -177,6 +177,8 @@ def build_room_context(
         if len(items) > MAX_ITEMS_SHOWN:  # The viewer's own items are kept first, then the newest.
             shown = sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:]
             view = msgspec.structs.replace(view, **{name: tuple(shown)})
+    lists["revisions"] = view.revisions
+    view = msgspec.structs.replace(view, revisions=view.revisions[:MAX_ITEMS_SHOWN])
     can_offer = get_tab(request) == "offers" and seat == MEMBER_SEAT and not view.is_buyer
     return {
         "room": view,

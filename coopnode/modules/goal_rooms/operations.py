@@ -27,6 +27,7 @@ from coopnode.modules.goal_rooms import (
 )
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor
+from coopnode.modules.goal_rooms.item_access import require_access
 from coopnode.modules.goal_rooms.parsing import ActionInput
 from coopnode.modules.goal_rooms.room_templates import ONBOARDING, TEMPLATES, derive_kickoff_key
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
@@ -40,7 +41,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHistoryAccess, RoomRole
+from coopnode.protocol.goal_rooms.changes import ITEM_SCHEMAS, OFFER, TASK, ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_seat, is_guest_party
@@ -226,6 +227,8 @@ def _remove_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item = parsing.resolve_item(actor.room, parsing.get_text(form, "key"))
     if item.kind == OFFER and is_taken(item):
         raise InvalidInputError("This offer has already been ordered. Change or cancel the order instead.")
+    if not ITEM_SCHEMAS[item.kind].is_author_only:  # The protocol is stricter about the others.
+        require_access(actor.room, actor.party, item, is_deletion=True)
     return [actions.edit_item(item, deleted=True)]
 
 

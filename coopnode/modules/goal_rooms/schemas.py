@@ -119,6 +119,7 @@ class RoomItemView(ApiResponse, frozen=True, kw_only=True):
     at_ms: TimestampMs
     assignee: Annotated[str, describe_field("The assignee; empty if unassigned.")]
     is_mine: bool
+    can_edit: bool
 
 
 class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
@@ -296,6 +297,19 @@ class RejectedRoomActionSchema(ApiResponse, frozen=True, kw_only=True):
     author: str
     at_ms: TimestampMs
     reason: str
+    commitment: Annotated[str, describe_field("Its text, if it was a commitment.")]
+
+
+class RoomRevisionSchema(ApiResponse, frozen=True, kw_only=True):
+    """An edit or deletion of an item, such as a commitment."""
+
+    key: RoomItemKey
+    kind: str
+    label: Annotated[str, describe_field("The start of the item's latest text.")]
+    author: Annotated[str, describe_field("Who changed it.")]
+    at_ms: TimestampMs
+    is_deletion: bool
+    previous: Annotated[dict[str, str | int | None], describe_field("The earlier values by field.")]
 
 
 class RoomResponse(ApiResponse, frozen=True, kw_only=True):
@@ -327,6 +341,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     messages: tuple[RoomMessageSchema, ...]
     outcome: GoalOutcomeSchema | None
     earlier_outcomes: tuple[EarlierGoalSchema, ...]
+    revisions: tuple[RoomRevisionSchema, ...]
     rejected_changes: tuple[RejectedRoomActionSchema, ...]
     unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")] = ()
 

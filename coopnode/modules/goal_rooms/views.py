@@ -9,12 +9,23 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from decimal import Decimal
+from types import NoneType
 from typing import Any, Literal, TypedDict
 
 from msgspec import convert, structs
 
 from coopnode.common.i18n import translate_message
-from coopnode.modules.goal_rooms import offers, open_items, schemas, seats, steps, what_if_tables
+from coopnode.modules.goal_rooms import (
+    item_access,
+    offers,
+    open_items,
+    parsing,
+    revisions,
+    schemas,
+    seats,
+    steps,
+    what_if_tables,
+)
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.node.catalog.queries import CatalogReader
@@ -39,6 +50,7 @@ MAX_CHAT_MESSAGES = 500
 MAX_PROPOSALS = 20
 MAX_REJECTED_CHANGES = 200
 """Only the latest proposals and rejected changes are shown, so that flooding cannot make a room unreadable."""
+MAX_LABEL_CHARS = 120
 
 
 def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) -> RoomSummary:
@@ -59,7 +71,7 @@ def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) 
 def serialize_room(
     tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, is_complete: bool = False, user: str = ""
 ) -> schemas.RoomResponse:
-    """Return a room as one participant sees it. With *is_complete*, include the whole chat."""
+    """Return a room as one participant sees it. With *is_complete*, include all chat and rejected changes."""
     person = seats.find_party(room, viewer, user)
     serializer = _RoomSerializer(tx, context, room, viewer, person)
     participant = room.participants[viewer]
@@ -110,11 +122,15 @@ def serialize_room(
         outcome=None if room.outcome is None else _serialize_outcome(room.outcome),
         earlier_outcomes=tuple(serializer.serialize_earlier_goals()),
         unreachable_members=tuple(sorted(map(CatalogReader(tx, context).get_member_name, unreachable))),
+        revisions=tuple(map(serializer.serialize_revision, revisions.list_revisions(room))),
         rejected_changes=tuple(
             schemas.RejectedRoomActionSchema(
-                author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
+                author=serializer.get_name(record.entry.author),
+                at_ms=record.entry.at_ms,
+                reason=record.detail,
+                commitment=revisions.load_rejected_promise(tx, room, record),
             )
-            for record in rejected[-MAX_REJECTED_CHANGES:]
+            for record in (rejected if is_complete else rejected[-MAX_REJECTED_CHANGES:])
         ),
     )
 
@@ -132,6 +148,7 @@ class _CommonItemFields(TypedDict):
     at_ms: int
     assignee: str
     is_mine: bool
+    can_edit: bool
 
 
 class _RoomSerializer:
@@ -247,6 +264,22 @@ class _RoomSerializer:
             at_ms=item.at_ms,
             assignee=self.get_name(item.get("assignee")),
             is_mine=item.get("assignee") in (self._viewer, self._person),
+            can_edit=item_access.can_edit(self._room, self._person, item),
+        )
+
+    def serialize_revision(self, revision: revisions.ItemRevision) -> schemas.RoomRevisionSchema:
+        """Serialize an edit or deletion, without binary values such as a file's key."""
+        previous = {name: value for name, value in revision.previous.items() if type(value) in (str, int, NoneType)}
+        if "assignee" in revision.previous:
+            previous["assignee"] = self.get_name(revision.previous["assignee"])
+        return schemas.RoomRevisionSchema(
+            key=revision.item.key.hex(),
+            kind=revision.item.kind,
+            label=parsing.get_item_label(revision.item)[:MAX_LABEL_CHARS],
+            author=self.get_name(revision.entry.author),
+            at_ms=revision.entry.at_ms,
+            is_deletion=revision.is_deletion,
+            previous=previous,
         )
 
     def serialize_task(self, item: RoomItem) -> schemas.RoomTaskSchema:

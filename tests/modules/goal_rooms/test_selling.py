@@ -64,7 +64,7 @@ def test_handover_carries_goal_criteria_and_promises(room_env: RoomEnvironment) 
     room_env.perform("solar", room, "save_commitment", {"text": "Open the roof", "assignee": "Gil"}, seat=PROSPECT)
     room_env.perform("solar", room, "save_task", {"title": "Train the team", "assignee": "solar"})
     room_env.perform("solar", room, "hand_over", {"participant": "heat", "text": "They bake at night"})
-    room_env.perform("solar", room, "save_commitment", {"key": "Ready", "text": "Ready some day"})
+    room_env.perform("solar", room, "save_commitment", {"key": "Ready", "text": "Ready some day"}, PROSPECT)
     assert room_env.view_room("heat", room)["pending_actions"] == ["handover"]
     with pytest.raises(InvalidInputError, match="No hand-over is waiting"):
         room_env.perform("solar", room, "acknowledge")

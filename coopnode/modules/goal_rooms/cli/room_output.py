@@ -52,7 +52,15 @@ def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
         output.print_line(f"Not yet delivered to: {', '.join(room.unreachable_members)}. Your node keeps retrying.")
     steps = [(step.title, "done" if step.is_done else "open", ", ".join(step.waiting_for)) for step in room.steps]
     _print_table("Steps", ("step", "status", "waiting for"), steps)
-    for print_section in (print_goal, print_scenarios, print_plan, print_offers, print_handovers, print_participants):
+    for print_section in (
+        print_goal,
+        print_scenarios,
+        print_plan,
+        _print_revisions,
+        print_offers,
+        print_handovers,
+        print_participants,
+    ):
         print_section(room)
     files = [(file.key[:KEY_LENGTH], file.name, file.size, file.author) for file in room.files]
     _print_table("Files", ("key", "name", ">bytes", "from"), files)
@@ -60,8 +68,8 @@ def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
         _print_heading("Messages")
         for message in room.messages[-max_messages:]:
             _print_text(f"{output.format_time(message.at_ms)[:16]} {message.author}", message.text)
-    rejected = [(item.author, format_day(item.at_ms), item.reason) for item in room.rejected_changes]
-    _print_table("Rejected entries", ("author", "date", "reason"), rejected)
+    rejected = [(item.author, format_day(item.at_ms), item.reason, item.commitment) for item in room.rejected_changes]
+    _print_table("Rejected entries", ("author", "date", "reason", "commitment"), rejected)
 
 
 def print_goal(room: schemas.RoomResponse) -> None:
@@ -97,6 +105,18 @@ def print_plan(room: schemas.RoomResponse) -> None:
         _format_plan_row(item, item.text, f"commitment, {item.response or 'pending'}") for item in room.commitments
     ]
     _print_table("Plan", ("key", "what", "assignee", "due", "status"), rows)
+
+
+def _print_revisions(room: schemas.RoomResponse) -> None:
+    if room.revisions:
+        _print_heading("Changed and deleted items")
+    for revision in room.revisions:
+        verb = "deleted" if revision.is_deletion else "changed"
+        label = revision.label or revision.key[:KEY_LENGTH]
+        _print_text(f"{format_day(revision.at_ms)} {revision.author} {verb} the {revision.kind}", label)
+        for name, value in revision.previous.items():
+            text = format_day(value) if isinstance(value, int) and name.endswith("_ms") else str(value or "empty")
+            _print_text(f"  {name.removesuffix('_ms')} was", text)
 
 
 def _format_plan_row(
