@@ -6,9 +6,11 @@ Whatever could change an amount, its sign or a date is never guessed: it is a se
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import takewhile
+from zlib import crc32
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -36,6 +38,10 @@ SOME_SIGNS = Message("only some amounts have a sign; choose what the others are"
 _CREDIT_MARK = Setting("credit_mark", Message("Mark for money in"), {}, is_doubtful=True)
 _MAX_TEXT_CHARS = 2_000
 _PENDING = Message("Not booked yet")
+_STATUS_OPTIONS = {"booked": Message("Booked"), "pending": _PENDING}
+_MAX_STATUSES = 8
+"""A column with more values is free text."""
+_ZERO_AMOUNT = Message("the amount is zero; check the columns for money in and money out")
 _NO_TRANSACTION = Message("not a transaction")
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
 _SUMMARY_LABEL = re.compile(
@@ -82,6 +88,7 @@ class StatementRows:
         self._decimal = self._choose_decimal()
         self._date_order = self._choose_date_order(country)
         self._marks = self._choose_marks()
+        self._pending_statuses = self._choose_pending_statuses()
 
     def read(self) -> list[RowOutcome]:
         """Return what became of each row. Raises ParseError if a column or a setting has to be chosen first."""
@@ -185,6 +192,24 @@ class StatementRows:
         chosen = self._offer(setting, Message("choose the mark that means money in"))
         return {mark: 1 if f"={mark}" == chosen else -1 for mark in marks}
 
+    def _choose_pending_statuses(self) -> set[str]:
+        """Ask what each status means if they differ. Only that of most rows is assumed to mean booked."""
+        statuses = (self._get(row, "status") for row in self._transactions)
+        counts = Counter(status for status in statuses if not _UNBOOKED.search(status))
+        pending = set()
+        for status, count in counts.items():
+            name = f"status-{crc32(status.encode(errors='replace')):08x}"  # A saved recipe must not quote a payer.
+            if name in self._chosen or 1 < len(counts) <= _MAX_STATUSES:
+                text = truncate_input(status)
+                default = "booked" if 2 * count > counts.total() else ""
+                setting = Setting(
+                    name, Message("Status '{text}'", text=text), _STATUS_OPTIONS, default, is_doubtful=True
+                )
+                question = Message("choose whether rows with the status '{text}' are booked", text=text)
+                if self._offer(setting, question) == "pending":
+                    pending.add(status)
+        return pending
+
     def _choose_signs(self, *, is_proven: bool) -> None:
         if "amount" not in self._indexes or "direction" in self._indexes:
             return
@@ -214,8 +239,10 @@ class StatementRows:
                 last = self._bookings[-1]
                 last.entry = replace(last.entry, text=join_texts(last.entry.text[:_MAX_TEXT_CHARS], *row.cells))
             return RowOutcome(row.number, "skipped", _NO_TRANSACTION)
+        status = self._get(row, "status")
+        is_pending = status in self._pending_statuses or _UNBOOKED.search(f"{status} {day}")
         # Without a booking date, a row has only its value date so far.
-        if _UNBOOKED.search(f"{self._get(row, 'status')} {day}") or (not day and any(map(is_date, row.cells))):
+        if is_pending or (not day and any(map(is_date, row.cells))):
             self._pending_count += 1
             return RowOutcome(row.number, "skipped", _PENDING)
         if _is_summary(row):
@@ -226,6 +253,11 @@ class StatementRows:
             self._bookings.append(booking := self._parse_row(row))
         except ParseError as error:
             return RowOutcome(row.number, "refused", error.message, self._name(self._field))
+        if not (booking.entry.amount_minor or booking.fee_minor) and (
+            self._is_all_zero or any(map(csv_columns.parse_hundredths, self._list_unread_money(row)))
+        ):
+            column = self._name(self._amount_fields[0])
+            return RowOutcome(row.number, "doubtful", _ZERO_AMOUNT, column, details=_describe(booking))
         return RowOutcome(row.number, "ready", details=_describe(booking))
 
     def _parse_row(self, row: RawRow) -> _Booking:
@@ -318,10 +350,17 @@ class StatementRows:
     def _has_amount(self, row: RawRow) -> bool:
         return any(map(str.isdigit, "".join(self._get_amounts(row))))
 
+    @cached_property
+    def _is_all_zero(self) -> bool:
+        return not any(re.search("[1-9]", cell) for row in self._transactions for cell in self._get_amounts(row))
+
     def _has_stray_amount(self, row: RawRow) -> bool:
+        return "amount" in self._indexes and bool(self._list_unread_money(row)) and not _is_summary(row)
+
+    def _list_unread_money(self, row: RawRow) -> list[str]:
         fields = map(self._table.recipe.fields.get, self._table.columns)
         unread = (cell for field, cell in zip(fields, row.cells, strict=False) if not field)
-        return "amount" in self._indexes and any(map(csv_columns.is_money, unread)) and not _is_summary(row)
+        return list(filter(csv_columns.is_money, unread))
 
     def _get_amounts(self, row: RawRow) -> list[str]:
         return [self._get(row, field) for field in self._amount_fields]

@@ -202,8 +202,8 @@ def filter_urls(urls: Iterable[str]) -> list[str]:
 
 
 def parse_bool(text: str) -> bool:
-    """Parse a yes/no value in English, German or French."""
-    word = text.strip().casefold().replace(" ", "-")
+    """Parse a yes/no value in English, German or French, or a schema.org availability."""
+    word = text.strip().casefold().replace(" ", "-").replace("_", "-").rpartition("://schema.org/")[2]
     if word in _YES:
         return True
     if word in _NO:

@@ -28,6 +28,7 @@ _SAMPLE_CHARS = 200
 _MAX_TITLE_CHARS = 120
 _NUMBER = re.compile(r"-?[\d.,' \xa0]*\d[.,-]*")
 _SIZE = re.compile(r"(?:\d[\d.,/x ]{0,12})?(\D+?)\.?")
+_AVAILABILITY = re.compile(r"(?:https?://schema\.org/)?(?:in|out[ _-]?of)[ _-]?stock", re.IGNORECASE)
 _TERMS_OF_SALE = ("sale_price", "discount_percent", "price", "quantity", "pack", "unit", "tax_percent", "currency")
 """A column that may hold one of these is marked if it is not read."""
 
@@ -149,6 +150,7 @@ def propose_recipe(table: TableSource) -> Proposal:
         if is_clear and (is_native or column.is_mostly(_VALUE_TESTS.get(field, bool))):
             column.field = field
     _assign_price_sets(columns)
+    _assign(columns, "available", [column for column in columns if column.is_mostly(_AVAILABILITY.fullmatch)])
     for field in _VALUE_TESTS:
         _assign(columns, field, [column for column in columns if column.likely_field == field])
     doubts = _assign_currency(columns)
@@ -257,7 +259,9 @@ def _assign_currency(columns: list[_Column]) -> dict[str, str]:
 def _assign_by_values(columns: list[_Column]) -> dict[str, str]:
     """Find what no heading names, and return the doubts about that."""
     unnamed = [
-        column for column in columns if not (column.named_fields or column.is_internal or column.field == "currency")
+        column
+        for column in columns
+        if not (column.named_fields or column.is_internal or column.field in ("currency", "available"))
     ]
     _assign(columns, "gtin", [column for column in unnamed if column.is_mostly(is_valid_gtin)])
     doubts = {}

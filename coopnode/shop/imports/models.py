@@ -129,6 +129,13 @@ class BadRow(_OmittedRow):
     """A row that cannot be imported."""
 
 
+@dataclass(frozen=True, slots=True)
+class OtherTableRow(BadRow):
+    """A row at or below what looks like the header of another table."""
+
+    header_row: int = field(kw_only=True)
+
+
 class DuplicateRow(BadRow):
     """A row for the same product as an earlier one."""
 
@@ -185,7 +192,9 @@ class ReadContext:
     has_skus: bool = True
     """False if they are derived from the names."""
     keeps_duplicates: bool = False
-    """A repeated SKU gets a number instead of making its row invalid."""
+    """A repeated SKU gets a suffix instead of making its row invalid."""
+    shared_skus: dict[str, str] = field(default_factory=dict)
+    """Those of the recipe, and those found in this file."""
     skips_repeats: bool = False
     """Rows that say the same as an earlier one are skipped."""
     keeps_fractions: bool = False

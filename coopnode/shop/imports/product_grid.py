@@ -91,6 +91,8 @@ class ProductTarget:
         offers_fractions = _FRACTIONS.name in table.recipe.settings
         if offers_fractions:
             findings.settings.append(_FRACTIONS)
+        if reading.other_tables:
+            findings.other_headers = reading.other_tables.list_headers()
         offers = _OfferCheck(table, self._country, is_plain=reading.is_plain)
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
@@ -193,6 +195,8 @@ def _find_fractional_price(row: models.BadRow) -> str:
 
 
 def _describe_refusal(row: models.BadRow, recipe: Recipe) -> RowOutcome:
+    if isinstance(row, models.OtherTableRow):
+        return RowOutcome(row.row, "refused", row.cause, other_header=row.header_row)
     is_duplicate = isinstance(row, models.DuplicateRow)
     column = str(row.cause.values.get("column", ""))
     if is_duplicate:

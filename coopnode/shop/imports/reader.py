@@ -8,10 +8,11 @@ written here. Modules add formats as `import_formats` providers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import join_messages
@@ -26,6 +27,7 @@ from coopnode.shop.imports.grid.corrections import CorrectedTable, apply_recipe
 from coopnode.shop.imports.grid.recipes import KeepDuplicates, Recipe, RecipeBook, SkipRepeats
 from coopnode.shop.imports.grid.shapes import find_saved_table
 from coopnode.shop.imports.models import ImportFormat, ReadContext, RowResult
+from coopnode.shop.imports.shared_skus import separate_products
 from coopnode.shop.imports.table_sources import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.shop.imports.unsupported_formats import reject_unsupported_table
 
@@ -95,6 +97,16 @@ def read_corrected(table: CorrectedTable, context: ReadContext, format_name: str
         keeps_duplicates=KeepDuplicates() in recipe.steps,
         skips_repeats=SkipRepeats() in recipe.steps,
     )
+    if not context.keeps_duplicates:
+        return _read_fields(table, context, format_name)
+    context = replace(context, shared_skus=dict(recipe.shared_skus))
+    lookahead = _read_fields(table, deepcopy(context), format_name)
+    file = _read_fields(table, context, format_name)
+    return structs.replace(file, rows=separate_products(file.rows, lookahead.rows, file.context))
+
+
+def _read_fields(table: CorrectedTable, context: ReadContext, format_name: str) -> ImportFile:
+    recipe = table.recipe
     if recipe.uses_format:
         return _read_format(table, context, format_name)
     try:

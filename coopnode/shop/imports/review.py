@@ -40,6 +40,7 @@ from coopnode.shop.imports.grid.recipes import (
     describe_step,
     save_recipe,
 )
+from coopnode.shop.imports.other_tables import OtherTables, ask_about_rest
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
 from coopnode.shop.imports.table_sources import RawRow, TableSource
@@ -110,7 +111,14 @@ class FileReading:
         columns = [name for name in columns if self.is_plain or not re.search(r"\d", name)]
         self._header_id = _hash(self.format_name, columns)
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
-        rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
+        rows = self._file.rows
+        self.other_tables: OtherTables | None = None
+        if self._table and self.is_plain:
+            fields = self._file.mapping or column_mapping.get_native_mapping(self._table)
+            self.other_tables = OtherTables(self._table, fields)
+            rows = self.other_tables.guard(rows, self._context)
+        today = datetime.fromtimestamp(now_ms / 1_000, UTC).date()
+        rows = self._watch(rows, today, options.allow_free or is_own_export)
         if is_own_export and (self.format_name == "ndjson" or "tax_included" in columns) and has_net_prices(country):
             rows = self._keep_gross_prices(rows)
         self._rows = rows
@@ -145,10 +153,10 @@ class FileReading:
                 self._context.report_doubt("gross", doubt)
             yield row
 
-    def _watch(self, today: date, allow_free: bool) -> Iterator[models.RowResult]:
+    def _watch(self, rows: Iterable[models.RowResult], today: date, allow_free: bool) -> Iterator[models.RowResult]:
         """Pass on the rows, keep samples, and report prices that are zero, nearly zero or have ended."""
         position = zero_count = checksum = discount_checksum = 0
-        for row in self._file.rows:
+        for row in rows:
             if isinstance(row, models.ImportedListing):
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
@@ -253,11 +261,15 @@ class FileReading:
     def _ask_about_recipe(self, table: TableSource) -> Iterator[Message]:
         if isinstance(table, CorrectedTable):
             fitting, outdated = table.split_steps()
-            self._recipe = msgspec.structs.replace(self._recipe, steps=tuple(fitting))
+            self._recipe = msgspec.structs.replace(
+                self._recipe, steps=tuple(fitting), shared_skus=self._context.shared_skus
+            )
             self._report.skipped += sum(len(step.rows) for step in fitting if isinstance(step, SkipRows))
             for step in outdated:
                 question = Message("A saved correction no longer fits the file: {step}.", step=describe_step(step))
                 yield models.with_key(question, _hash(step))
+            if self._is_reviewed:
+                yield from ask_about_rest(table, is_complete=self._options.is_complete)
         if self._is_reviewed:
             return
         if self._recipe.has_corrections:

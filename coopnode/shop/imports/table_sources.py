@@ -223,10 +223,10 @@ class TableSource(ABC):
 
     def select_header(self, number: int) -> TableSource:
         """Return the table whose header is the row with this number. If there is no such row, it has no header."""
-        rows = list(islice(self.iter_sheet_rows(), _SAMPLE_ROWS))
-        for row in rows:
+        for row in takewhile(lambda row: row.number <= number, self.iter_sheet_rows()):
             if row.number == number and _count_non_empty(row.cells):
                 return self.replace_header(build_header(number, row.cells))
+        rows = islice(self.iter_sheet_rows(), _SAMPLE_ROWS)
         return self.drop_header(0, max(_measure_width(row.cells) for row in rows))
 
     def drop_header(self, row: int, width: int) -> TableSource:
@@ -241,6 +241,10 @@ class TableSource(ABC):
             header = structs.replace(self.parsed_header, names=self.header + added, columns=self.columns + added)
             return self.replace_header(header)
         return self
+
+    def measure_longest_row(self) -> int:
+        """Return how many columns it would take to hold every value below the header."""
+        return max((_measure_width(row.cells) for row in self.iter_body()), default=0)
 
     def _measure_used_width(self) -> int:
         """Return how many cells of the header's row have a heading, or a value anywhere below."""

@@ -76,3 +76,32 @@ def test_chosen_sign_never_overrules_a_row(tmp_path: Path, cells: list[str], exp
     view = grid.correct({"setting-signs": "out"})
     outcomes = view.target.check(view.table, view.findings)
     assert [next(iter(outcome.details), outcome.status) for outcome in outcomes] == expected
+
+
+def upload(directory: Path, header: str, *rows: str) -> GridSession:
+    data_dir = DataDirectory(directory)
+    text = "\n2027-01-14;".join([f"Date;{header}", *rows])
+    return GridSession(data_dir, StatementTarget(data_dir.columns, "EUR", "Europe/Berlin"), text.encode())
+
+
+def test_extra_values_become_columns(tmp_path: Path) -> None:
+    grid = upload(tmp_path, "Amount;Memo", "-5,00;Rent;May", "6,00;Flour;Rye;Fine")
+    view = grid.correct({})
+    assert view.can_widen(view.groups[0])
+    view = grid.correct({"widen": "1"})
+    assert [list(row.outcomes[0].details)[-1] for row in view.rows] == ["Rent May", "Flour Rye Fine"]
+
+
+def test_unusual_status_is_asked_about(tmp_path: Path) -> None:
+    grid = upload(tmp_path, "Amount;Status", "-5,00;Klar", "6,00;Klar", "7,00;Venter")
+    view = grid.correct({})
+    assert "'Venter' are booked" in str(view.problem)
+    (name,) = (setting.name for setting in view.findings.settings if "Venter" in str(setting.label))
+    assert grid.correct({f"setting-{name}": "pending"}).counts == {"ready": 2, "skipped": 1}
+    assert grid.correct({f"setting-{name}": "booked"}).counts == {"ready": 3}
+
+
+def test_zero_beside_an_unread_amount_is_marked(tmp_path: Path) -> None:
+    grid = upload(tmp_path, "A;B", "0,00;1,96", "5,00;0,00")
+    assert grid.correct({"column-1": "credit"}).counts == {"doubtful": 1, "ready": 1}
+    assert grid.correct({"column-2": "debit"}).counts == {"ready": 2}

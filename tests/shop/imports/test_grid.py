@@ -335,3 +335,58 @@ def test_hidden_parts_are_counted_and_included_until_undone(net: InMemoryCoop, t
         assert runner.run_import(shop.execute, data_dir, path, OPTIONS, lambda _: False).is_imported
         grid = upload(data_dir.path, path.read_bytes())
         assert list_offers(grid.correct({})) == offers
+
+
+def test_tables_below_each_other_are_imported_in_turn(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    text = "Name,Small,Large\nBed,200,300\n" + "\n" * 250 + "Chests,Width,Price\nOak,90,150\n"
+    grid = upload(data_dir.path, text.encode())
+    (group,) = grid.correct({"column-1": "matrix"}).groups
+    assert (group.numbers, group.example.other_header) == ([253, 254], 253)
+    assert grid.correct({"step": "skip", "rows": "253"}).counts == {"ready": 2, "refused": 1}
+    grid.correct({"remove": "0", "step": "end", "last_row": "2"})
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+
+    grid = upload(data_dir.path, text.encode())
+    assert 253 in grid.correct({}).first_rows
+    grid.correct({"header_row": "253"})
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    assert shop.import_text(text.replace("300\n", "300\nCot,80,\n")).is_imported
+    prices = {sku: item["price_minor"] // 100 for sku, item in shop.get_listings().items()}
+    assert prices == {"bed-small": 200, "bed-large": 300, "cot-small": 80, "oak": 150}
+
+
+@pytest.mark.parametrize(("row", "headers"), [("Oil,ask,4", []), ("Jams,Price,Stock", []), ("Jams,Stock,Price", [3])])
+def test_only_a_different_header_needs_a_decision(tmp_path: Path, row: str, headers: list[int]) -> None:
+    grid = upload(tmp_path, f"Name,Price,Stock\nTea,2,5\n{row}\nPlum,3,6\n".encode())
+    assert grid.correct({}).findings.other_headers == headers
+    assert grid.correct({"step": "continue", "headings": "Stock · Price"}).counts["ready"] == 2
+
+
+def test_table_asks_before_it_affects_another(tmp_path: Path) -> None:
+    data_dir = DataDirectory(tmp_path)
+    target = ProductTarget(data_dir, runner.ImportOptions("EUR", is_complete=True), "DE", 0)
+    grid = GridSession(data_dir, target, b"Name,Price\nTea,2\n\nBulk,Per case\nTea,20\n")
+    withdrawal, namesake = grid.correct({"step": "end", "last_row": "2"}).findings.questions
+    assert "would be withdrawn" in str(withdrawal)
+    assert "'Tea' is also in another table" in str(namesake)
+
+
+def test_products_with_one_sku_keep_their_identity(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    data_dir = shop.context.data_dir
+    header = "sku,title,brand,price\n"
+    grid = upload(data_dir.path, f"{header}1,Sofa,A,9\n1,Chair,A,4\n1,Chair,B,5\n".encode())
+    grid.correct({"step": "keep"})
+    runner.run_import(shop.execute, data_dir, grid.draft.file, OPTIONS, lambda _: False, table=grid.draft.table)
+    listings = shop.get_listings()
+    assert len(listings) == 3
+    for rows in ("1,Chair,B,6\n1,Chair,A,4\n", "1,Chair,B,5\n"):
+        assert shop.import_text(header + rows).is_imported
+    assert shop.get_listings() == listings
+
+
+def test_availability_is_found_by_its_values(tmp_path: Path) -> None:
+    view = upload(tmp_path, b"Name,Price,X\nTea,2,InStock\nJam,3,https://schema.org/OutOfStock\n").correct({})
+    assert list_offers(view) == ["Tea 2.00 EUR In stock", "Jam 3.00 EUR Sold out"]

@@ -14,8 +14,10 @@ from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import Recipe, Step
 from coopnode.shop.imports.grid.shapes import stack_tables
 from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, Findings, GridTarget
+from coopnode.shop.imports.models import TABLE_ROWS
 from coopnode.shop.imports.table_sources import AMOUNT
 
+MAX_COLUMNS = 150
 MAX_STEPS = 1_000
 MAX_SKIPPED_ROWS = 100_000
 MAX_REPLACED_CELLS = 8
@@ -66,6 +68,8 @@ def change_recipe(table: CorrectedTable, target: GridTarget, form: Mapping[str, 
         elif field is not None and field != table.recipe.fields.get(column, ""):
             _require(not field or field in target.fields)
             recipe = recipe.assign(column, field, target.repeatable_fields)
+    if "widen" in form:
+        recipe = _add_columns(table, recipe, target)
     steps = list(recipe.steps)
     if "remove" in form:
         _require((position := parse_index(form["remove"])) < len(steps))
@@ -95,13 +99,23 @@ def parse_index(text: str) -> int:
     return int(text)
 
 
+def _add_columns(table: CorrectedTable, recipe: Recipe, target: GridTarget) -> Recipe:
+    """Give columns to the cells beyond the header. They continue a text, if the target can have several."""
+    columns = table.source.widen(min(table.measure_longest_row(), MAX_COLUMNS)).columns
+    field = "text" if "text" in target.repeatable_fields else ""
+    return replace(recipe, fields={**dict.fromkeys(columns, field), **recipe.fields}, uses_format=False)
+
+
 def _assign_matrix(table: CorrectedTable, recipe: Recipe, start: int, single: str, repeated: str) -> Recipe:
     """Give the field `repeated` to a column, and to those after it that have numbers and no other field."""
     fields = {column: "" if field == single else field for column, field in recipe.fields.items()}
     rows = [row.cells for row in islice(table.iter_body(), _SAMPLE_ROWS)]
     for index, column in enumerate(table.columns[start:], start):
-        cells = (cells[index] for cells in rows if index < len(cells))
-        if index == start or (not fields.get(column) and any(map(AMOUNT.fullmatch, cells))):
+        if recipes.has_heading(table.columns[start]) and not recipes.has_heading(column):
+            continue  # Nothing would name its variant.
+        amounts = [cells[index] for cells in rows if index < len(cells) and AMOUNT.fullmatch(cells[index])]
+        has_prices = bool(amounts) and "+" not in amounts[0]  # A plus marks a surcharge.
+        if index == start or (has_prices and not fields.get(column)):
             fields[column] = repeated
     return replace(recipe, fields=fields, uses_format=False)
 
@@ -151,6 +165,10 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
             return recipes.EditCell(parse_rows()[0], _parse_column(table, form), form.get("text", ""))
         case "skip":
             return recipes.SkipRows(parse_rows())
+        case "end":
+            return _parse_end(table, target, parse_index(form.get("last_row", "")))
+        case "continue":
+            return recipes.ContinueTable(form.get("headings", ""))
         case "replace":
             old, new = (form.get(name, "")[:MAX_TEXT_CHARS] for name in ("old", "new"))
             return recipes.ReplaceText(_parse_column(table, form), old, new)
@@ -163,6 +181,14 @@ def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, st
         case name:
             _require(name == "keep")
             return recipes.KeepDuplicates()
+
+
+def _parse_end(table: CorrectedTable, target: GridTarget, last_row: int) -> recipes.EndTable:
+    following = next((row.number for row in table.stacked.iter_body() if row.number > last_row), None)
+    if following is None or following // TABLE_ROWS != last_row // TABLE_ROWS:
+        raise InvalidInputError("This is already the last row.")
+    (key,) = table.identify_rows([following], table.recipe.find_columns(*target.name_fields)[:1])
+    return recipes.EndTable(key)
 
 
 def _iter_row_numbers(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Iterator[int]:

@@ -5,14 +5,17 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import islice
+
+from msgspec import structs
 
 from coopnode.shop.imports.encodings import CODE_PAGES
 from coopnode.shop.imports.grid.recipes import (
     ColumnStep,
     EditCell,
+    EndTable,
     FillDown,
     FillFromColumn,
     JoinColumns,
@@ -24,7 +27,7 @@ from coopnode.shop.imports.grid.recipes import (
     Step,
 )
 from coopnode.shop.imports.grid.shapes import select_table, stack_tables
-from coopnode.shop.imports.models import BadRow, ReadContext
+from coopnode.shop.imports.models import SHEET_ROWS, TABLE_ROWS, BadRow, ReadContext
 from coopnode.shop.imports.table_sources import RawRow, TableSource, UnreadableFileError
 
 MAX_CELL_CHARS = 131_072
@@ -62,6 +65,11 @@ class CorrectedTable(TableSource):
         rows = islice(self.stacked.iter_raw_rows(), self.max_rows)
         return self._correct(rows) if self.recipe.steps else rows
 
+    def drop_steps(self, *step_types: type[Step]) -> CorrectedTable:
+        """Return the table as it would be without these kinds of steps."""
+        steps = tuple(step for step in self.recipe.steps if not isinstance(step, step_types))
+        return replace(self, recipe=structs.replace(self.recipe, steps=steps))
+
     def identify_rows(self, numbers: Collection[int], name_columns: Sequence[str]) -> tuple[RowKey, ...]:
         """Return keys for rows: their cells in `name_columns` if no other row has the same, or else all cells."""
         rows = list(islice((row for row in self._iter_source_rows() if row.number in numbers), len(numbers)))
@@ -93,7 +101,7 @@ class CorrectedTable(TableSource):
                     fitting.append(SkipRows(present))
                 if missing := tuple(key for key in step.rows if not finder.has_found(key)):
                     outdated.append(SkipRows(missing))
-            elif isinstance(step, EditCell) and not finder.has_found(step.row):
+            elif isinstance(step, EditCell | EndTable) and not finder.has_found(step.row):
                 outdated.append(step)
             else:
                 fitting.append(step)
@@ -109,9 +117,16 @@ class CorrectedTable(TableSource):
         finder = _RowFinder(steps, self.source.columns)
         changes = [_compile(step, self.source.columns) for step in steps]
         for_all_rows = [index for index, step in enumerate(steps) if isinstance(step, ColumnStep)]
+        ends: dict[int, int] = {}  # by sheet, so that tables side by side end together
         for row in rows:
             if isinstance(row, RawRow) and row.number > header_row:
                 for_this_row = finder.find_steps(row.cells)
+                sheet = row.number // SHEET_ROWS
+                if row.number % TABLE_ROWS >= ends.get(sheet, TABLE_ROWS):
+                    continue
+                if for_this_row and any(isinstance(steps[index], EndTable) for index in for_this_row):
+                    ends[sheet] = row.number % TABLE_ROWS
+                    continue
                 for index in sorted(for_all_rows + for_this_row) if any(row.cells) else ():
                     changes[index](row.cells)
                 if for_this_row and any(isinstance(steps[index], SkipRows) for index in for_this_row):
@@ -142,7 +157,7 @@ class _RowFinder:
         """Columns -> their values -> position among the rows with these -> steps."""
         self._seen: Counter[tuple[_Indexes, _Values]] = Counter()
         for index, step in enumerate(steps):
-            if isinstance(step, EditCell | SkipRows):
+            if isinstance(step, EditCell | SkipRows | EndTable):
                 for key in step.rows if isinstance(step, SkipRows) else [step.row]:
                     indexes, values = self._locate(key)
                     self._steps[indexes].setdefault(values, {}).setdefault(key.position, []).append(index)

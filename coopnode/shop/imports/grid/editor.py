@@ -127,6 +127,7 @@ class GridEditor:
             fields={**dict.fromkeys(table.columns, ""), **recipe.fields},
             settings={**recipe.settings, **choices.settings},
             steps=recipe.steps,
+            shared_skus=recipe.shared_skus,
             uses_format=recipe.uses_format and not choices.second_table,
             target=recipe.target,
         )

@@ -54,6 +54,18 @@ class SkipRows(Struct, frozen=True, tag="skip"):
     rows: tuple[RowKey, ...]
 
 
+class EndTable(Struct, frozen=True, tag="end"):
+    """Leave out a row and the rest of its sheet. Naming the row after the table lets the table grow."""
+
+    row: RowKey
+
+
+class ContinueTable(Struct, frozen=True, tag="continue"):
+    """Read on below the rows with these texts, although they look like the header of another table."""
+
+    headings: str
+
+
 class ReplaceText(Struct, frozen=True, tag="replace"):
     """Replace text, ignoring case. A `*` at either end of `old` stands for the rest of the cell, and "" for no text."""
 
@@ -99,7 +111,7 @@ class SkipRepeats(Struct, frozen=True, tag="skip_repeats"):
 
 
 ColumnStep = ReplaceText | ReplaceCells | FillDown | FillFromColumn | JoinColumns
-Step = EditCell | SkipRows | ColumnStep | KeepDuplicates | SkipRepeats
+Step = EditCell | SkipRows | EndTable | ContinueTable | ColumnStep | KeepDuplicates | SkipRepeats
 
 
 class Recipe(Struct, frozen=True, omit_defaults=True):
@@ -123,6 +135,8 @@ class Recipe(Struct, frozen=True, omit_defaults=True):
     """The index of the column where another table begins beside the first, or 0."""
     unhidden: tuple[str, ...] = ()
     """The `HIDDEN_PARTS` of a workbook that are read."""
+    shared_skus: Mapping[str, str] = {}
+    """SKU -> the listing field that tells its products apart. Saved, so that the last of them keeps its suffix."""
 
     @property
     def has_corrections(self) -> bool:
@@ -189,6 +203,10 @@ def describe_step(step: Step) -> Message:
             return Message("Set '{column}' to '{text}' in: {row}", column=column, text=text[:60], row=row)
         case SkipRows(rows):
             return Message("Skip rows ({count:,}), such as: {row}", count=len(rows), row=rows[0])
+        case EndTable(row):
+            return Message("End the table above: {row}", row=row)
+        case ContinueTable(headings):
+            return Message("Continue the table below: {row}", row=headings[:60])
         case ReplaceText(column, old, new):
             return Message("Replace '{old}' with '{new}' in '{column}'", old=old, new=new, column=column)
         case ReplaceCells(column, texts):

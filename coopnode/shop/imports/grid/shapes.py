@@ -13,7 +13,7 @@ from coopnode.shop.imports.models import SHEET_ROWS, TABLE_ROWS, BadRow
 from coopnode.shop.imports.table_sources import RawRow, TableSource, UnreadableFileError, join_headers
 
 HEADER_CHOICES = 60
-"""The header begins in one of so many rows."""
+"""So many rows are always offered as the header."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ def select_table(source: TableSource, recipe: Recipe) -> TableSource:
     if recipe.header_row is not None:
         table = table.select_header(recipe.header_row)
     if recipe.header_height == 2:
-        for upper, lower in pairwise(islice(table.iter_sheet_rows(), HEADER_CHOICES)):
+        for upper, lower in pairwise(islice(table.iter_sheet_rows(), max(HEADER_CHOICES, recipe.header_row or 0))):
             header = join_headers(upper, lower)
             is_saved = recipe.header_row is None and RecipeBook([recipe]).find(header.columns)
             if is_saved or lower.number == recipe.header_row:

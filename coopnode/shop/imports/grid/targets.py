@@ -34,6 +34,8 @@ class RowOutcome(Struct):
     """It is a duplicate that says nothing new."""
     is_ambiguous: bool = False
     """Its cell is valid, but may mean something else."""
+    other_header: int = 0
+    """The row where another table seems to begin, if this row is a part of that. The cause has its `headings`."""
 
     @property
     def cause_key(self) -> str:
@@ -81,6 +83,8 @@ class Findings(Struct):
     questions: list[Message] = []
     """What a person confirms by importing."""
     notes: list[Message] = []
+    other_headers: list[int] = []
+    """The rows where further tables seem to begin."""
 
 
 class GridTarget(Protocol):

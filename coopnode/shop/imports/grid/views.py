@@ -13,6 +13,7 @@ from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
 from coopnode.shop.imports.grid.commands import (
     DELIMITERS,
+    MAX_COLUMNS,
     MAX_REPLACED_CELLS,
     MAX_SKIPPED_ROWS,
     MAX_TEXT_CHARS,
@@ -29,7 +30,6 @@ from coopnode.shop.imports.table_sources import RawRow
 QUICK_ROWS = 1_000
 """So many rows are checked before a correction is shown. The page then asks for the rest."""
 PAGE_ROWS = 30
-MAX_COLUMNS = 150
 _MAX_CAUSES = 12
 _ROWS_PER_CAUSE = 5
 
@@ -41,6 +41,8 @@ class GridRow:
     number: int
     cells: list[str]
     outcomes: list[RowOutcome]
+    is_too_long: bool = False
+    """It has values beyond the header, which are shown in its last cell."""
 
     @property
     def label(self) -> int:
@@ -105,6 +107,12 @@ class GridView:
         """The corrections so far."""
         return list(map(describe_step, self.table.recipe.steps))
 
+    def can_widen(self, group: CauseGroup) -> bool:
+        """Return whether a group's rows may need more columns. A few long rows rather have their values shifted."""
+        if self.findings.format_name or self.table.recipe.second_table or not group.rows[0].is_too_long:
+            return False
+        return 2 * group.count > self.counts.total() or self.table.recipe.fields.get(self.table.columns[-1]) == "text"
+
     def list_joined(self, index: int) -> list[int]:
         """Return a column and those that were merged into it."""
         columns = self.table.columns
@@ -137,6 +145,8 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
         if is_quick and any(islice(table.stacked.iter_raw_rows(), end + QUICK_ROWS, None)):
             view.table = replace(table, max_rows=end + QUICK_ROWS)
         on_page = [row.number for row in islice(table.iter_body(), end - PAGE_ROWS, end + 1)]
+        if not on_page and view.page > 1:  # Another header or last row has shortened the table.
+            return _build_view(editor, target, draft, "1", is_quick=is_quick)
         view.has_next_page = len(on_page) > PAGE_ROWS
         _describe_header(view, draft)
         for outcome in target.check(view.table, view.findings):
@@ -145,6 +155,7 @@ def _build_view(editor: GridEditor, target: GridTarget, draft: Draft, page: str,
                 outcomes[outcome.number].append(outcome)
             if editor.version != draft.version:
                 return None
+        _offer_headers(view, view.findings.other_headers[:HEADER_CHOICES])
     except TranslatableError as error:
         view.problem = error.message
     if table.source.has_code_page:
@@ -173,11 +184,17 @@ def _list_headings(table: CorrectedTable) -> tuple[str, ...]:
     )
 
 
+def _offer_headers(view: GridView, numbers: Iterable[int]) -> None:
+    offered = {number for number in numbers if number < TABLE_ROWS}
+    for row in islice(view.table.source.iter_sheet_rows(), max(offered, default=0)):
+        if row.number in offered and (text := " · ".join(filter(str.strip, row.cells[:MAX_COLUMNS]))):
+            view.first_rows[row.number] = text[:300]
+
+
 def _describe_header(view: GridView, draft: Draft) -> None:
     table = view.table
-    for row in islice(table.source.iter_sheet_rows(), HEADER_CHOICES):
-        if text := " · ".join(filter(str.strip, row.cells[:MAX_COLUMNS])):
-            view.first_rows[row.number] = text[:300]
+    first_rows = (row.number for row in islice(table.source.iter_sheet_rows(), HEADER_CHOICES))
+    _offer_headers(view, [*first_rows, table.header_row - 1, table.header_row])
     if not draft.is_familiar:
         proposal = propose_fields(view.target, table)
         for column, name in proposal.doubts.items():
@@ -221,6 +238,7 @@ def _load_rows(view: GridView, numbers: Iterable[int], outcomes: dict[int, list[
     rows = {number: GridRow(number, [""] * len(view.header), outcomes[number]) for number in numbers}
     for row in islice((row for row in view.table.iter_body() if row.number in rows), len(rows)):
         rows[row.number].cells = _fit_cells(row, len(view.table.columns))[: len(view.header)]
+        rows[row.number].is_too_long = any(map(str.strip, row.cells[len(view.table.columns) :]))
     return rows
 
 
