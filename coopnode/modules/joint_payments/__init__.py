@@ -7,6 +7,7 @@ from coopnode.common.features import MenuEntry, Module
 from coopnode.common.i18n import Message
 
 NOBODY_COLLECTS = Message("You can no longer pay in person. Contact this shop to arrange the payment.")
+NOT_PLACED = Message("This order was not confirmed in time. You get back whatever you have paid for it.")
 
 MODULE = Module(
     __name__,
@@ -25,7 +26,7 @@ MODULE = Module(
         "hooks": ["list_obligations", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
-    order_texts=[NOBODY_COLLECTS],
+    order_texts=[NOBODY_COLLECTS, NOT_PLACED],
     panels=["order_payment"],
     entry_panels=["payment_settings"],
     collections=["collecting"],

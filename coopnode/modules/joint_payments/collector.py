@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
-from coopnode.modules.joint_payments import NOBODY_COLLECTS, books
+from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry
 from coopnode.modules.joint_payments.receipts import (
     PaymentShare,
     find_oldest_funds,
@@ -102,6 +103,9 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
         return
     for body in (*_iter_revision(mailbox, payment_id, payment, covered), *_iter_lost_transactions(payment, covered)):
         if _try_send(mailbox, payment, OrderSide.SELLER, body):
+            return
+    with suppress(ProtocolError):  # A full thread must not hold up the others' receipts.
+        if expiry.cancel_next_expired(mailbox, payment_id, (row.order for row in covered if row.share.claim_minor)):
             return
     if not _forward_report(mailbox, payment, covered):
         _send_receipt(mailbox, payment, covered)

@@ -45,6 +45,7 @@ from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
+from coopnode.shop.payments.joint import APPROVAL_DAYS
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.shipping.order_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
@@ -80,7 +81,10 @@ def build_confirmation(
             sections.append(EmailSection(lines=[_("Attached for your records:"), *(file.name for file in files)]))
         attachments += files
     name = orders[0].member_name if len(orders) == 1 else context.require_state().name
-    if all(order.status not in _UNACCEPTED_STATUSES for order in orders):
+    if any(map(_is_changed_checkout, orders)):
+        subject = _("Your order at {name} has changed and needs your approval.", name=name)
+        title = subject
+    elif all(order.status not in _UNACCEPTED_STATUSES for order in orders):
         subject = _("Order confirmation from {name}", name=name)
         title = _("Thank you for your order!")
     else:
@@ -128,6 +132,8 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
         return ""
     number = order.number
     name = order.member_name
+    if event.kind is OrderEventKind.QUOTE and _is_changed_checkout(order):
+        return _("Your order at {name} has changed and needs your approval.", name=name)
     if day := get_new_day(event):
         return _("Your order has been moved to {day}.", day=i18n.format_day(day))
     if event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:
@@ -140,6 +146,30 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
         ShipmentStatus.DELIVERED: _("Your order {number} at {name} was delivered.", number=number, name=name),
     }
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
+
+
+def _is_changed_checkout(order: OrderView) -> bool:
+    """Return whether a guest has to approve a quote that they did not ask for."""
+    is_undecided = order.status == OrderStatus.QUOTED and order.display_status == "awaiting_approval"
+    return is_undecided and order.side == OrderSide.BUYER and order.for_guest and not order.is_rfq
+
+
+def _describe_changes(order: OrderView) -> Iterator[str]:
+    """Yield how a quote differs from the checkout, and what happens if the buyer does nothing."""
+    quoted = {line.sku: line for line in order.lines if not line.is_deposit}
+    for item in order.requested_items:
+        line = quoted.get(item.sku)
+        if line is None and item.title != item.sku:
+            yield format_row(item.title, _("No longer available"))
+        elif line is not None and line.quantity != item.quantity:
+            difference = _describe_difference(item.quantity, line.quantity)
+            yield f"{_format_item(line.quantity, line.unit, line.title)} ({difference})"
+    yield from (warning.translate() for warning in order.warnings)
+    if order.joint_payment and order.id in order.joint_payment.orders:
+        yield _(
+            "Unless you approve it within {number} days, it is canceled and you get back what you have paid for it.",
+            number=APPROVAL_DAYS,
+        )
 
 
 def _describe_details(order: OrderView, event: OrderEvent, notice_kind: str) -> Iterator[str]:
@@ -235,6 +265,8 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
         payment = ""  # It would say the same twice.
     status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
     lines = [_("Order reference {reference}", reference=order.reference), status, remark]
+    if _is_changed_checkout(order):
+        lines += _describe_changes(order)
     if not order.lines or order.total is None or order.status in _FAILED_STATUSES:
         # The title of an unknown product is its SKU, which is the buyer's text.
         known_items = (item for item in order.requested_items if item.title != item.sku)
@@ -267,15 +299,19 @@ def _describe_difference(before: Quantity, after: Quantity) -> str:
 def _iter_totals(order: OrderView, total_minor: int) -> Iterator[EmailRow]:
     for discount in order.discounts:
         yield EmailRow(discount.reason or _("Discount"), format_money(discount.amount.minor, order.currency))
-    if (method := order.shipping_method) is not None and method.kind != "none":
+    method = order.shipping_method
+    if _is_changed_checkout(order) and order.quote and order.quote.selected_method is not None:
+        method = order.quote.shipping_methods[order.quote.selected_method]
+    if method is not None and method.kind != "none":
         name = _("Pickup") if method.kind == "pickup" else method.name
         if order.collector:
             name = _("Delivered by {name}", name=order.collector_name)
         elif method.days:
             name += ", " + i18n.ngettext("{number} day", "{number} days", method.days[1])
         yield EmailRow(name, format_money(method.fee.minor, order.currency))
-    yield EmailRow(_("Total"), format_money(total_minor, order.currency), is_total=True)
-    for tax in order.taxes:
+    shown_minor = total_minor if method is None else method.total.minor
+    yield EmailRow(_("Total"), format_money(shown_minor, order.currency), is_total=True)
+    for tax in order.taxes if shown_minor == total_minor else ():  # A quote's taxes leave out the shipping.
         yield EmailRow(describe_included_tax(tax), format_money(tax.tax.minor, order.currency))
 
 

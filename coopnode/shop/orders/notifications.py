@@ -11,7 +11,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
-from coopnode.protocol.messaging.messages import is_guest_party
+from coopnode.protocol.messaging.messages import DirectMessage, is_guest_party
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -136,6 +136,18 @@ def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: 
     now_ms = context.env.now_ms()
     channels = limit_email(tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
     tx.table(NotificationTable).add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
+
+
+def queue_guest_expiry(tx: Transaction, context: NodeContext, cancellation: DirectMessage) -> None:
+    """Tell a guest that this site has ended their order."""
+    thread_id = cancellation.thread_id
+    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    has_email = row is not None and tx.table(EmailSubscriptionTable).is_active(row.cart_id)
+    channels = get_notification_channels(tx, context, is_guest=True, has_email=has_email)
+    event_id = cancellation.message_id.hex()
+    tx.table(NotificationTable).add(
+        thread_id, GUEST_SIDE, EXPIRY_EVENT, context.env.now_ms(), channels, event_id=event_id
+    )
 
 
 def get_notification_channels(

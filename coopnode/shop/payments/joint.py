@@ -17,6 +17,9 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.payments import status
 
+APPROVAL_DAYS = 7
+"""How long a joint payment waits for the buyer to approve a changed order."""
+
 
 def find_joint_payment(tx: Transaction, context: NodeContext, order: OrderState) -> OrderState | None:
     """Return the joint payment that an order's buyer has chosen, if this node collects it."""

@@ -11,9 +11,15 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
+from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import list_checkout_orders
+from coopnode.shop.notifications.content import render_text
+from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -97,6 +103,39 @@ def test_buyer_pays_while_a_seller_is_away(coop: CollectingCoop, is_revoked: boo
     coop.switch_on("anna")
     outcome = coop.view_as_buyer(cart.token)[0].status, coop.get_balance(cart), coop.get_debt("anna")
     assert outcome == (("quoted", -2_380, 0) if is_revoked else ("accepted", 0, 2_380))
+
+
+@pytest.mark.parametrize(("comes_back", "last_day"), [(True, "2027-12-08"), (False, "2027-12-31")])
+def test_money_for_an_order_that_is_never_placed_becomes_a_refund(
+    coop: CollectingCoop, comes_back: bool, last_day: str
+) -> None:
+    coop.env.net.offline.add("anna")
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    if comes_back:
+        coop.run("anna", SetStock, sku="PAN", quantity_milli=1_000)
+        coop.switch_on("anna")
+    for time, balance_minor in (("08:00", 0), ("10:00", -2_380)):
+        set_time(coop.env, f"{last_day}T{time}Z")
+        coop.env.post.run_maintenance("bert")
+        assert coop.get_balance(cart) == balance_minor
+    coop.switch_on("anna")
+    assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
+
+
+def test_email_about_a_changed_order_has_the_shortage_and_the_chosen_shipping(coop: CollectingCoop) -> None:
+    coop.run("bert", SetShippingMethod, name="van", fee_minor=300, currency="EUR")
+    coop.run("bert", SetStock, sku="PAN", quantity_milli=1_000)
+    cart = coop.check_out("transfer", "van", anna=1, bert=2)
+
+    def build(tx: Transaction, context: NodeContext) -> str:
+        rows = list_checkout_orders(tx, context, cart.token)
+        return render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
+
+    context = coop.env.net["bert"].context
+    text = " ".join(context.database.read(build, context).split())
+    for expected in ("needs your approval", "1 × Pan (instead of 2)", "Total: €14.90", "within 7 days"):
+        assert expected in text
 
 
 def test_unpaid_orders_take_only_half_of_the_limit(coop: CollectingCoop) -> None:
