@@ -247,6 +247,7 @@ def test_buyers_books_have_prepaid_credit_a_taxed_rebate_and_the_invoice(year: T
     names = ("Assets:Cash and bank", "Assets:Prepaid credit", "Assets:Input tax", "Income")
     assert [balances[name] for name in names] == [-100_000, 88_100, 1_900 - 380, -2_000]
     assert year.get_annual_figures("2027")["tax"] == 0
+    assert '5,70;"S";;;;;1360;1776' in year.export(COOP, "2027", "datev")
     assert year.get_tables("bert", "2027")["purchases"] == [("Germany", "Taxable", "19", 8_000, 1_520, 0, 1_520)]
     file = ZipFile(BytesIO(year.run("bert", ExportBooks, period="2027", format="zip")["content"]))
     assert sum(name.startswith("purchases/") for name in file.namelist()) == 2
