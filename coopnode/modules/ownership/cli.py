@@ -55,7 +55,9 @@ def _print_rebate(rebate: schemas.RebateView) -> None:
 def _print_rebates(result: schemas.RebateList) -> None:
     for rebate in result.rebates:
         _print_rebate(rebate)
-    if not result.rebates:
+    for rebate in result.reversed_rebates:
+        output.print_line(f"{rebate.id}: {rebate.amount.text} from {rebate.supplier or 'a supplier'}, reversed.")
+    if not (result.rebates or result.reversed_rebates):
         output.print_line("No rebates yet. The treasurer records one with `coopnode treasury record rebate`.")
     rows = []
     for row in result.own_purchases:

@@ -70,10 +70,14 @@ def get_share_register(tx: Transaction, context: NodeContext, _request: GetShare
 
 def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -> RebateList:
     """Return the rebates. Each node computes the parts itself, from the published purchases."""
-    entries = reports.load_journal(tx, context).valid_entries
+    rebates = [row for row in reports.load_journal(tx, context).entries[::-1] if row.kind is JournalEntryKind.REBATE]
     catalog = CatalogReader(tx, context)
-    views = [_build_rebate_view(entry, catalog) for entry in entries[::-1] if entry.kind is JournalEntryKind.REBATE]
-    return RebateList(views, reports.is_treasurer(tx, context), list(_iter_own_purchases(tx, context)))
+    return RebateList(
+        rebates=[_build_rebate_view(rebate, catalog) for rebate in rebates if not rebate.reversal],
+        is_treasurer=reports.is_treasurer(tx, context),
+        own_purchases=list(_iter_own_purchases(tx, context)),
+        reversed_rebates=[_build_rebate_view(rebate, catalog) for rebate in rebates if rebate.reversal],
+    )
 
 
 def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:

@@ -73,11 +73,12 @@ class OwnPurchasesView(Struct):
 
 
 class RebateList(Struct):
-    """The rebates that have not been reversed, newest first."""
+    """The rebates in force and the reversed ones, each newest first."""
 
     rebates: list[RebateView]
     is_treasurer: bool
     own_purchases: list[OwnPurchasesView]
+    reversed_rebates: list[RebateView]
 
 
 class DecisionView(Struct):

@@ -73,6 +73,7 @@ def test_rebate_reaches_the_statements_and_leaves_the_surplus(coop: FakeTranspor
     assert get_finances(coop) == {"divided_rebates": 300_000, "held": 128_571, "balance": 128_571}
     assert get_report(coop)["excess_entries"] == []
     coop.execute("mill", rpc(ReverseJournalEntry), entry=rebate, reason="Wrong report")
+    assert [row["id"] for row in coop.execute("mill", rpc(ListRebates))["reversed_rebates"]] == [rebate]
     [statement] = coop.net.run_operation("blog", rpc(GetStatement), period=MONTH)["statements"]
     assert statement["outstanding"]["minor"] == -171_429
 
