@@ -214,7 +214,7 @@ def _build_statement_views(
             payable=PriceSchema.from_minor(funded.transfer_minor, currency),
             uncovered=PriceSchema.from_minor(funded.uncovered_minor, currency),
             can_settle=funded.can_settle,
-            awaited_member_name=catalog.get_member_name(funded.debtor_id)
+            awaited_member_name=funded.format_debtors(catalog.get_member_name)
             if funded.is_waiting or funded.uncovered_minor
             else "",
         )

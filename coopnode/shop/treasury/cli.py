@@ -108,13 +108,13 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         for row in summary.members:
             if row.uncovered.minor:
                 output.print_line(
-                    f"Unless {row.awaited_member_name} pays, {row.member_name} has to pay in {row.uncovered.text} "
-                    "for other members."
+                    f"Without payment from {row.awaited_member_name}, {row.member_name} has to pay in "
+                    f"{row.uncovered.text} for other members."
                 )
             if row.withheld.minor:
                 output.print_line(
                     f"Pay {row.member_name} {row.payable.text} now. "
-                    f"{row.withheld.text} waits until {row.awaited_member_name} has paid."
+                    f"{row.withheld.text} waits for payment from {row.awaited_member_name}."
                 )
             elif row.can_settle and not row.payable.minor:
                 output.print_line(f"Mark the statement of {row.member_name} as paid to set off its fee.")

@@ -7,7 +7,7 @@ pay for it. See protocol/spec/treasury.md, section 6.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -26,8 +26,8 @@ class FundedStatement(NamedTuple):
     statement: MemberStatement
     max_payout_minor: int
     max_fee_refund_minor: int
-    debtor_id: bytes
-    """A member whose payment is missing, if `is_waiting` or `uncovered_minor`."""
+    debtor_ids: set[bytes]
+    """The members whose payments are missing, if `is_waiting` or `uncovered_minor`."""
     uncovered_minor: int
     """What this member's creditors lack although no payment is due, because it was set off against unpaid claims."""
 
@@ -52,6 +52,10 @@ class FundedStatement(NamedTuple):
     def can_settle(self) -> bool:
         """Whether there is a transfer or a final set-off to record."""
         return bool(self.transfer_minor or (self.list_entries() and not self.is_waiting))
+
+    def format_debtors(self, get_member_name: Callable[[bytes], str]) -> str:
+        """Return the names of `debtor_ids` as one text."""
+        return ", ".join(sorted(map(get_member_name, self.debtor_ids)))
 
     def limit_fee(self, fee_minor: int, received_minor: int) -> int:
         """Return how much of a fee, or of a negative fee, is settled if the member transfers *received_minor*.
@@ -79,14 +83,18 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
     debts = _sum_debts(run.lines)
     funds = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
     unpassed = Counter[StatementKey]()
-    awaited: dict[StatementKey, bytes] = {}
-    overdrawn = defaultdict[str, Counter[bytes]](Counter)
+    awaited: dict[StatementKey, set[bytes]] = {}
+    overdrawn = Counter[str]()
+    overdrawn_by: dict[str, set[bytes]] = {}
     for key in _cancel_cycles(debts, run.statements):
         member_id, currency = key
         statement = run.statements[key]
-        debtor_id = member_id if statement.outstanding_minor < 0 else awaited.get(key, member_id)
+        debtor_ids = awaited.get(key, set())
+        if statement.outstanding_minor < 0 or not debtor_ids:
+            debtor_ids = debtor_ids | {member_id}
         if (excess_minor := min(-funds[key], -statement.net_paid_minor)) > 0:
-            overdrawn[currency][debtor_id] += excess_minor
+            overdrawn[currency] += excess_minor
+            overdrawn_by.setdefault(currency, set()).update(debtor_ids)
         owed_minor = sum(debts[key].values())
         passed_minor = max(0, min(funds[key], owed_minor))
         funds[key] -= passed_minor
@@ -94,15 +102,15 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
         for creditor, debt_minor in debts[key].items():
             funds[creditor] += debt_minor * passed_minor // owed_minor
             if passed_minor < owed_minor:
-                awaited.setdefault(creditor, debtor_id)
+                awaited.setdefault(creditor, set()).update(debtor_ids)
     funded = {}
     for key, statement in run.statements.items():
         member_id, currency = key
         # Members can rewrite their reports after a payout, so any other claim could be for that same money again.
-        payout_minor = max(0, funds[key] - overdrawn[currency].total())
-        debtor_id = awaited.get(key) or next(iter(overdrawn[currency]), member_id)
+        payout_minor = max(0, funds[key] - overdrawn[currency])
+        debtor_ids = awaited.get(key) or overdrawn_by.get(currency, {member_id})
         uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor >= 0 else 0
-        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_id, uncovered_minor)
+        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_ids, uncovered_minor)
     return funded
 
 

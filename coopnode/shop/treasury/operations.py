@@ -102,9 +102,9 @@ def _require_funded(tx: Transaction, context: NodeContext, entry: journal.Journa
 
 def _build_unfunded_error(tx: Transaction, context: NodeContext, funded: FundedStatement) -> InvalidInputError:
     return InvalidInputError(
-        "{name} has not yet paid this money to the co-op. Record their payment first. If the payout has really "
+        "The co-op still awaits this money from {names}. Record their payment first. If the payout has really "
         "been made, record it as an excess payment.",
-        name=CatalogReader(tx, context).get_member_name(funded.debtor_id),
+        names=funded.format_debtors(CatalogReader(tx, context).get_member_name),
     )
 
 

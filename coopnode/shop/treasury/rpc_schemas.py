@@ -212,7 +212,7 @@ class MemberStatementView(NamedMember):
     """Debts to other members that are set off against unpaid claims. This member stays liable for them."""
     can_settle: bool
     awaited_member_name: str
-    """A member who must pay before this statement is settled in full, or ""."""
+    """The members who must pay before this statement is settled in full, or ""."""
 
 
 class DetailedStatementView(MemberStatementView):

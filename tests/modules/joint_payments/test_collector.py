@@ -248,9 +248,9 @@ def test_treasury_pays_a_seller_only_after_the_collector_has_paid_in(coop: Colle
     balances = {row["labels"][0]: row["amounts"][0]["minor"] for row in tables["member_balances"]["rows"]}
     assert balances == {"anna": -2_380, "bert": 2_380}
     assert coop.run("anna", GetStatement, period="2027-12")["statements"][0]["awaited_member_name"] == "bert"
-    with pytest.raises(InvalidInputError, match="bert has not yet paid"):
+    with pytest.raises(InvalidInputError, match="awaits this money from bert"):
         coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
-    with pytest.raises(InvalidInputError, match="bert has not yet paid"):
+    with pytest.raises(InvalidInputError, match="awaits this money from bert"):
         coop.run("cara", RecordJournalEntry, kind="payout", amount="1", member="anna", period="2027-12")
     coop.run("cara", RecordJournalEntry, kind="payment", amount="10", member="bert", period="2027-12")
     settled = coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
@@ -350,7 +350,7 @@ def test_canceling_an_invented_order_draws_no_fee_from_the_treasury(coop: Collec
     set_time(coop.env, "2028-01-05T09:00Z")
     coop.env.send_event("anna", cart.orders["anna"], "cancel")
     publish_all_accounts(coop.env.post)
-    with pytest.raises(InvalidInputError, match="anna has not yet paid"):
+    with pytest.raises(InvalidInputError, match="awaits this money from anna"):
         coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")
     coop.settle("2027-12")
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")["amount"]["minor"] == 119

@@ -139,7 +139,7 @@ def test_payouts_are_limited_to_what_is_due_and_can_be_corrected(transport: Fake
     excess = record(transport, "payout", "1180", "blog", period=MONTH, allow_excess=True)
     assert [entry["id"] for entry in get_report(transport)["excess_entries"]] == [excess]
     transport.execute("mill", rpc(ReverseJournalEntry), entry=excess, reason="Typo")
-    with pytest.raises(InvalidInputError, match="tools has not yet paid"):
+    with pytest.raises(InvalidInputError, match="awaits this money from tools"):
         record(transport, "payout", "118", "blog", period=MONTH)
     transport.execute("mill", rpc(MarkStatementPaid), member="tools", period=MONTH)
     blog = transport.net["blog"].member_id.hex()

@@ -45,15 +45,16 @@ class Month:
 def test_only_the_late_members_part_waits() -> None:
     month = Month(ac=100, bc=30)
     month.rows["c"].fee_minor = 5
+    assert month.fund("c").format_debtors(bytes.decode) == "a, b"
     assert list(map(month.settle, "cac")) == [0, -100, 95]
-    assert (month.fund("c").withheld_minor, month.fund("c").debtor_id) == (30, b"b")
+    assert (month.fund("c").withheld_minor, month.fund("c").debtor_ids) == (30, {b"b"})
     assert list(map(month.settle, "bc")) == [-30, 30]
 
 
 def test_part_payment_is_shared_also_through_a_member_who_owes_nothing() -> None:
     month = Month(ab=100, ac=300, cd=300)
     month.rows["a"].net_paid_minor = 200
-    assert (list(map(month.settle, "bcd")), month.fund("d").debtor_id) == ([50, 0, 150], b"a")
+    assert (list(map(month.settle, "bcd")), month.fund("d").debtor_ids) == ([50, 0, 150], {b"a"})
 
 
 def test_member_stays_liable_for_a_debt_that_an_unpaid_claim_offsets() -> None:
