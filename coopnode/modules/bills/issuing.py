@@ -90,6 +90,9 @@ def issue_document(
         terms = _("This amount will be refunded or deducted from your outstanding balance.")
         invoice = replace(invoice, kind=DocumentKind.CREDIT_NOTE, payment_terms=terms, account=None)
         invoice = replace(invoice, credited_invoice=credited.number, credited_invoice_ms=credited.at_ms)
+        if credited.key.month != key.month:  # Monthly reports do not say when returned goods were sold.
+            text = _("This credit is set against the latest invoices, but may concern orders on earlier ones.")
+            invoice = replace(invoice, text=text)
     else:
         invoice = _add_payment(tx, invoice, key, balance)
     gaps = requirements.find_gaps(invoice)
