@@ -265,8 +265,25 @@ def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind,
         return None
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE, {}
-    fields = None if is_invoiced_monthly(order) else get_uninvoiced_fields(order)
-    return None if fields is None else (OrderEventKind.INVOICE, fields)
+    if (fields := get_uninvoiced_fields(order)) is None:
+        return None
+    if not is_invoiced_monthly(order):
+        return OrderEventKind.INVOICE, fields
+    # A replacement that waited for the monthly invoice would be in another tax period than its credit note.
+    return (OrderEventKind.INVOICE, fields | {"receipt": False}) if _is_replacement(order, fields) else None
+
+
+def _is_replacement(order: OrderState, fields: Json) -> bool:
+    """Return whether a new invoice has goods or shipping that were last invoiced at another price."""
+    if fields["includes_shipping"] and any(invoice.total.shipping for invoice in order.invoices):
+        return True
+    last_prices = {
+        number: priced.quoted
+        for invoice in order.invoices
+        for (number, _quantity), priced in zip(invoice.lines, invoice.total.lines, strict=True)
+    }
+    numbers = last_prices.keys() & {number for number, _quantity in fields.get("lines", ())}
+    return any(invoices.is_repriced(last_prices[number], order.lines[number].quoted) for number in numbers)
 
 
 def get_uninvoiced_fields(order: OrderState, *, with_voided: bool = False) -> Json | None:

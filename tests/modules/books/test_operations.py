@@ -16,12 +16,17 @@ from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, MapAcc
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
+from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.automatic_texts import NOT_PAID
 from coopnode.shop.orders.operations import send_order_event
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from coopnode.shop.orders.sending import send_event
+from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
 from tests.modules.books.bookkeeping import (
@@ -87,6 +92,21 @@ def test_voided_monthly_invoice_is_billed_again_by_hand(env: OrderEnvironment) -
     run(env, VoidInvoice, order=order)
     assert run(env, IssueMonthlyInvoice, customer="bert")["numbers"] == ["INV-27-00003"]
     assert report(env, "sales") == sales
+
+
+def test_repriced_monthly_invoice_is_replaced_at_once(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    run(env, SetInvoiceSettings, automatic=True)
+    (order,) = ship_orders(env, [("PAN", 1)])
+    run(env, IssueMonthlyInvoice, customer="bert")
+
+    def reprice(tx: Transaction, context: NodeContext) -> None:
+        sale = load_sale(tx, context, bytes.fromhex(order))
+        draft = drafts.set_prices(sale, {0: {"unit_price_minor": 1_000}})
+        send_event(MessageBox(tx, context), sale, OrderSide.SELLER, drafts.build_event(sale, draft, "Cheaper") or {})
+
+    env.post.execute("anna", reprice)
+    assert [row["total"]["minor"] for row in env.view_order("anna", order)["invoices"]] == [1_190, 1_000]
 
 
 def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
