@@ -99,6 +99,7 @@ def test_year_end(year: TradingYear) -> None:
 
     env.send_event("anna", advance, "shipment", status="delivered")
     env.send_event("anna", debt, "confirm_payment", amount_minor=5_950, paid_ms=parse_date_ms("2027-12-30"))
+    assert "2028-01-01" in str(env.view_order("anna", debt)["warnings"])
     year.run("bert", ReceiveDelivery, group_buy="far", prices={"juice": "3"}, paid="2028-01-10")
     year.record("contribution", "7", name="Bank", date="2027-12-30")
     year.record("expense", "3.80", tax_amount="3.80", name="Tax office")
@@ -130,7 +131,8 @@ def test_members_open_year_follows_the_coops_closing(year: TradingYear) -> None:
     with pytest.raises(InvalidInputError, match="2027 are closed"):
         year.run("cara", ReverseJournalEntry, entry=rebate, reason="Wrong", backdate=True)
     year.issue_bills("cara", "2027-12")
-    year.record("fee", "5.95", member="anna", date="2027-12-30")
+    late = year.run("cara", RecordJournalEntry, kind="fee", amount="5.95", member="anna", date="2027-12-30")
+    assert "2028-01-01" in str(late["warning"])
     assert year.export("anna", "2027") == before
     assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == 1_000
 

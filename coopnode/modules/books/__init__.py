@@ -12,5 +12,6 @@ MODULE = Module(
     commands={"books": Command("cli:books", "Selling", "Report, export and close accounting periods.")},
     admin_routes={"admin": ["/admin/books"]},
     menu=[MenuEntry("finance", Message("Month end"), "/admin/books", "invoices:read")],
+    hooks={"closings": ["explain_late_booking"]},
     entry_panels=["order_exports"],
 )

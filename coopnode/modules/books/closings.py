@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from coopnode.common.i18n import Message
 from coopnode.modules.books.tables import BookTable, EncodedEntries, decode_entries
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -21,7 +22,8 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
 from coopnode.shop.ledger.entries import LedgerEntry, add_up
-from coopnode.shop.ledger.periods import apply_closings
+from coopnode.shop.ledger.periods import apply_closings, describe_late_booking
+from coopnode.shop.orders import hooks as order_hooks
 
 MAX_CLOSINGS = 36
 CLOSED_DAY_KEY = "books_closed_day"
@@ -113,6 +115,13 @@ def save_closing(tx: Transaction, context: NodeContext, prepared: PreparedClosin
         tx.meta.set_int(_LEDGER_START_AT_KEY, tx.meta.get_int(CLOSED_AT_KEY))
     tx.meta.set_int(CLOSED_DAY_KEY, max(closing.ordinal, tx.meta.get_int(CLOSED_DAY_KEY)))
     tx.meta.set_int(CLOSED_AT_KEY, closing.closed_ms)
+
+
+@order_hooks.explain_late_booking.implement
+def explain_late_booking(tx: Transaction, context: NodeContext, day: date, recorded_ms: int) -> Message | None:
+    """Name the first day that was open."""
+    closings = ((date.fromordinal(row.ordinal), recorded_ms <= row.closed_ms) for row in _list_closings(tx, context))
+    return describe_late_booking(day, apply_closings(day, closings))
 
 
 def compute_digest(entries: Iterable[LedgerEntry], ordinal: int) -> bytes:

@@ -240,8 +240,29 @@ def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderS
     """Issue the document that is due at the counter or under automatic invoicing, if nothing is missing."""
     pending = get_due_invoice(mailbox.tx, order)
     if pending is not None:
-        with suppress(InvalidInputError, ProtocolError):  # the seller is asked when they issue it by hand
+        with suppress(InvalidInputError, ProtocolError):  # see `explain_skipped_invoice`
             issue_invoice(mailbox, thread_id, order, *pending)
+
+
+def explain_skipped_invoice(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState
+) -> i18n.Message | None:
+    """Return what keeps a sale's automatic invoice or credit note from being issued, if anything does."""
+    is_open = invoices.list_invoices_to_credit(order) or get_uninvoiced_fields(order)
+    if not is_open or (pending := get_due_invoice(tx, order)) is None:
+        return None
+    try:
+        reasons = requirements.describe_gaps(draft_first_invoice(tx, context, thread_id, order, *pending)[0].gaps)
+    except InvalidInputError as error:
+        reasons = [error.message]
+    except ProtocolError:  # The order allows no document now.
+        return None
+    if not reasons:
+        return None
+    return i18n.Message(
+        "The automatic invoice or credit note was not issued. {details} Then issue it by hand.",
+        details=i18n.join_sentences(reasons),
+    )
 
 
 def build_full_credit_note(order: OrderState, number: str) -> Json:

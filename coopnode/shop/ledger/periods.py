@@ -10,7 +10,7 @@ from datetime import UTC, date, timedelta, tzinfo
 from typing import NamedTuple
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import to_date
+from coopnode.common.i18n import Message, to_date
 from coopnode.common.inputs import parse_date_ms
 from coopnode.shop.ledger.entries import LedgerEntry
 
@@ -55,6 +55,17 @@ def apply_closings(day: date, closings: Iterable[tuple[date, bool]]) -> date:
             break
         day = max(day, last_day + ONE_DAY)
     return day
+
+
+def describe_late_booking(paid_on: date, booked_on: date) -> Message | None:
+    """Return the notice for a payment that a closing has moved, or None if the days are the same."""
+    if paid_on == booked_on:
+        return None
+    return Message(
+        "The payment of {date} falls in a closed period, so it is booked on {day}.",
+        date=str(paid_on),
+        day=str(booked_on),
+    )
 
 
 def parse_date_range(text: str, today: date) -> DateRange:

@@ -6,11 +6,14 @@ before these hooks run, by an order that has one of its manifest's `order_fields
 
 from __future__ import annotations
 
+from datetime import date
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.orders.events import OrderEventKind
@@ -60,3 +63,8 @@ def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) 
 @Hook
 def quote_sale(tx: Transaction, local: LocalOrder) -> QuoteDraft | None:
     """Price a request for something other than listings, or return None. A draft without lines rejects it."""
+
+
+@Hook
+def explain_late_booking(tx: Transaction, context: NodeContext, day: date, recorded_ms: int) -> Message | None:
+    """Say when a payment is booked, if its *day* was already closed when it was recorded."""

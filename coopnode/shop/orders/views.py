@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import convert
 from msgspec.structs import replace
 
-from coopnode.common.i18n import Message, _, format_calendar_date
+from coopnode.common.i18n import Message, _, format_calendar_date, to_entered_date
 from coopnode.common.money import format_minor, format_tax_rate
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
@@ -41,7 +41,7 @@ from coopnode.protocol.treasury import sales
 from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.invoices import builder, signed_accounts
+from coopnode.shop.invoices import builder, issuing, signed_accounts
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading
@@ -49,6 +49,7 @@ from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
 from coopnode.shop.orders.email_status import get_email_status
+from coopnode.shop.orders.hooks import explain_late_booking
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import has_tax_added
@@ -56,7 +57,13 @@ from coopnode.shop.payments import providers, write_offs
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.schemas import JointPaymentSchema
-from coopnode.shop.payments.status import COLLECTING_EVENTS, get_balance_minor, is_awaiting_payment, mark_overdue
+from coopnode.shop.payments.status import (
+    COLLECTING_EVENTS,
+    get_balance_minor,
+    is_awaiting_payment,
+    iter_events,
+    mark_overdue,
+)
 from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
@@ -201,6 +208,9 @@ def _iter_warnings(
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
+        if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):
+            yield skipped
+        yield from _iter_late_bookings(mailbox, order)
         if order.status is transitions.CANCELED and _has_lost_payment_in_person(mailbox, order):
             yield Message(
                 "The buyer can no longer pay you as agreed for their other orders. "
@@ -214,6 +224,15 @@ def _iter_warnings(
             yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
         elif problem := buyer_automation.find_payment_problem(order, limit):
             yield problem
+
+
+def _iter_late_bookings(mailbox: MessageBox, order: OrderState) -> Iterator[Message]:
+    for event in iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND):
+        if "paid_ms" in event.body:
+            day = to_entered_date(event.body["paid_ms"], mailbox.context.config.zone)
+            yield from filter(
+                None, explain_late_booking.run(mailbox.tx, mailbox.context, day, event.message.sent_at_ms)
+            )
 
 
 def _has_lost_payment_in_person(mailbox: MessageBox, order: OrderState) -> bool:

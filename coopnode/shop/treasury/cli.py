@@ -56,6 +56,8 @@ def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> 
     """Record a journal entry (treasurer only)."""
     response = state.execute(rpc_schemas.RecordJournalEntry(**fields, allow_excess=allow_excess))
     output.print_published(response, f"Recorded as {response.id}, visible to all members.")
+    if response.warning:
+        output.print_line(str(response.warning))
 
 
 @add_command(treasury, "set-account", "DE02120300000000202051 --name 'Valley Co-op'")
@@ -256,6 +258,8 @@ def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:
     amount = format_minor(abs(result.amount.minor), result.amount.currency)
     direction = "paid to" if result.amount.minor > 0 else "received from"
     output.print_line(f"Recorded: {amount} {direction} the member. The entry is visible to all members.")
+    if result.warning:
+        output.print_line(str(result.warning))
     if result.withheld.minor:
         output.print_line(f"Do not pay the other {result.withheld.text} yet: the co-op has not received it.")
     output.print_publication_status(result.publication)

@@ -31,7 +31,7 @@ from coopnode.shop.invoices.bank_details import parse_account
 from coopnode.shop.invoices.settings import load_bank_country
 from coopnode.shop.ledger import exports
 from coopnode.shop.ledger.mapping import load_mapping
-from coopnode.shop.ledger.periods import DateRange, parse_past_day
+from coopnode.shop.ledger.periods import ONE_DAY, DateRange, describe_late_booking, parse_past_day
 from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.funding import FundedStatement
@@ -88,7 +88,16 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
             )
         if entry.kind in SETTLEMENT_KINDS:
             _require_funded(tx, context, entry)
-    return publish_journal_records(tx, context, dict(entry.record))
+    return _publish_payments(tx, context, dict(entry.record))
+
+
+def _publish_payments(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
+    """Publish the entries of one day, with a warning if that day is closed."""
+    result = publish_journal_records(tx, context, *values)
+    if closed_until := CoopBooks(tx, context).closed_until:
+        day = date.fromisoformat(values[0]["day"])
+        result.warning = describe_late_booking(day, max(day, closed_until + ONE_DAY))
+    return result
 
 
 def _require_funded(tx: Transaction, context: NodeContext, entry: journal.JournalEntry) -> None:
@@ -240,10 +249,10 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
         **_date_record(tx, context, request.date),
     }
     values = [fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in funded.list_entries()]
-    publish_journal_records(tx, context, *values)
+    recorded = _publish_payments(tx, context, *values)
     amount = PriceSchema.from_minor(funded.transfer_minor, currency)
     withheld = PriceSchema.from_minor(funded.withheld_minor, currency)
-    return StatementSettlement(get_publication_status(tx, context), amount, withheld)
+    return StatementSettlement(recorded.publication, amount, withheld, recorded.warning)
 
 
 def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) -> ProofRequestResult:

@@ -259,6 +259,7 @@ class RecordedJournalEntry(PublishResult):
     """The ID of a new record in the accounting journal."""
 
     id: str
+    warning: Message | None = None
 
 
 class StatementSettlement(PublishResult):
@@ -267,6 +268,7 @@ class StatementSettlement(PublishResult):
     amount: PriceSchema
     withheld: PriceSchema
     """What the co-op still owes, because it has not received the money."""
+    warning: Message | None = None
 
 
 class ProofRequestResult(Struct):

@@ -22,6 +22,8 @@ from coopnode.protocol import validation
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.issuing import explain_skipped_invoice
+from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.orders import loading, reservations, sending
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.batches.lists import iter_demand, iter_orders
@@ -36,6 +38,7 @@ from coopnode.shop.shipping import delivery_days
 MAX_REASON_BYTES = 500
 """The limit of the `reason` of an event."""
 MAX_MESSAGE_BYTES = 4_000
+_MAX_WARNINGS = 5
 _ON_HOLD = i18n.Message("It is on hold and cannot be supplied in full. Open it to accept a part or reject it.")
 
 
@@ -61,6 +64,8 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
         sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date, request.restock)
         bookings[row.thread_id.hex()] = delivery_days.get_booking(sale.order)
         _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
+    if step not in schemas.STEPS_WITH_TEXT:
+        result.warning = _explain_skipped_invoices(tx, context, result.updated)
     if new_date and result.updated:
         holidays = SellerTerms(tx, context, context.member_id).remaining_holidays
         if any(holiday.includes_day(new_date) for holiday in holidays):
@@ -68,6 +73,17 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
     if request.closes_old_day:
         delivery_days.close_days(tx, context, {booking for moved in result.updated if (booking := bookings[moved.id])})
     return result
+
+
+def _explain_skipped_invoices(tx: Transaction, context: NodeContext, sales: list[BulkOrder]) -> i18n.Message | None:
+    if not load_invoice_settings(tx).automatic:
+        return None
+    warnings = []
+    for sale in sales:
+        thread_id = bytes.fromhex(sale.id)
+        if reason := explain_skipped_invoice(tx, context, thread_id, load_order(tx, thread_id)):
+            warnings.append(i18n.Message("Order {number}: {reason}", number=sale.number, reason=reason))
+    return i18n.join_sentences(warnings[:_MAX_WARNINGS]) if warnings else None
 
 
 def report_shortage(tx: Transaction, context: NodeContext, request: schemas.ReportShortage) -> BulkResult:

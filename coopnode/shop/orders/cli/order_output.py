@@ -33,6 +33,8 @@ _EVENTS_WITH_AMOUNTS = frozenset(
     }
 )
 """Order events for which the node computes amounts, which the command then prints."""
+_BOOKED_EVENTS = frozenset({"shipment", "receive_return", "confirm_payment", "refund"})
+"""Order events that can leave a warning about their document or their booking day."""
 
 
 def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
@@ -46,7 +48,7 @@ def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
     next_action = descriptions.get_next_action_label(view.next_action)
     status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status)}."
     output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
-    if action == "cancel" and view.status == "canceled":
+    if action in _BOOKED_EVENTS or (action == "cancel" and view.status == "canceled"):
         output.print_lines(view.warnings)
 
 
