@@ -97,6 +97,7 @@ def test_year_end(year: TradingYear) -> None:
     for name in closed:
         year.run(name, CloseBooks, period="2027")
 
+    set_time(env, "2028-01-15T18:00Z")
     env.send_event("anna", advance, "shipment", status="delivered")
     env.send_event("anna", debt, "confirm_payment", amount_minor=5_950, paid_ms=parse_date_ms("2027-12-30"))
     assert "2028-01-01" in str(env.view_order("anna", debt)["warnings"])

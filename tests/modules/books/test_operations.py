@@ -106,7 +106,7 @@ def test_repriced_monthly_invoice_is_replaced_at_once(env: OrderEnvironment) -> 
         send_event(MessageBox(tx, context), sale, OrderSide.SELLER, drafts.build_event(sale, draft, "Cheaper") or {})
 
     env.post.execute("anna", reprice)
-    assert [row["total"]["minor"] for row in env.view_order("anna", order)["invoices"]] == [1_190, 1_000]
+    assert [row["total"]["minor"] for row in env.view_order("anna", order)["invoices"]] == [1_190 + 595, 1_000]
 
 
 def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:

@@ -173,6 +173,13 @@ def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment
     assert list_documents(order_env, order)[-1] == ("credit-note", "A-27-00003")
 
 
+def test_seller_learns_why_an_automatic_invoice_was_skipped(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, automatic=True, vat_id="", tax_number="")
+    order_env.send_event("anna", order := order_env.buy(), "shipment")
+    assert "Complete your invoice settings" in str(order_env.view_order("anna", order)["warnings"])
+    assert not order_env.view_order("bert", order)["warnings"]
+
+
 def test_manually_credited_items_are_not_invoiced_again(order_env: OrderEnvironment) -> None:
     update_settings(order_env, automatic=True)
     order = order_env.buy()

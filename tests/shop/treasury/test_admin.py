@@ -175,7 +175,7 @@ async def test_treasurer_views_and_settles_a_statement(
     export = await member.get("/admin/treasury/statement?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
     fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
-    assert f"€0.00 is due now, and €93.00 once {other.hex()[:6]}" in page.text
+    assert f"€0.00 is due now, and €93.00 after payment from {other.hex()[:6]}" in page.text
     assert "awaits this money" in (await member.post_form("/admin/treasury/statement", **fields)).text
     statements[other, "EUR"].net_paid_minor = 9_500
     changed = await member.post_form("/admin/treasury/statement", **fields, expected_minor="9400")
