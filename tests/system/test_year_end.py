@@ -284,6 +284,7 @@ def test_patronage_refund_follows_the_closed_year_and_a_statement_its_month(year
     set_time(year.env, "2028-01-20T09:00Z")
     year.env.net.run_checks(*year.env.net.get_online_names())
     year.run(COOP, CloseBooks, period="2027")
+    assert year.run("cara", MarkStatementPaid, member="anna", period="2027-11")["amount"]["minor"] == -700
     assert year.run("cara", MarkStatementPaid, member="anna", period="2027-12")["amount"]["minor"] == 1_000 - 595
     year.record("expense", "3", name="Late", date="2027-12-30", allow_excess=True)
     context = year.env.net["bert"].context

@@ -91,7 +91,13 @@ def load_funding(
             arrears_minor = max(0, before.fee_minor - before.fee_paid_minor)
             paid_minor = overall.get(key, MemberStatement()).fee_paid_minor
             fee_refunds[key] = max(0, min(credit_minor - arrears_minor, paid_minor))
-    return fund_statements(run, fee_refunds)
+    funded = fund_statements(run, fee_refunds)
+    if payable := {key for key, row in funded.items() if row.transfer_minor > 0}:
+        previous_year = AccountingPeriod(max(0, period.first - 100), period.first - 1)  # Months are YYYYMM.
+        for key, statement in load_statements(tx, context, previous_year).statements.items():
+            if key in payable and statement.outstanding_minor < 0:
+                funded[key] = funded[key].withhold_arrears(key[0], -statement.outstanding_minor)
+    return funded
 
 
 def get_due_ms(billed_month: int) -> int:

@@ -30,6 +30,8 @@ class FundedStatement(NamedTuple):
     """The members whose payments are missing, if `is_waiting` or `uncovered_minor`."""
     uncovered_minor: int
     """What this member's creditors lack although no payment is due, because it was set off against unpaid claims."""
+    unpaid_claims: Mapping[bytes, int]
+    """What each debtor has yet to pay in for this member, whether or not it is set off."""
 
     @property
     def transfer_minor(self) -> int:
@@ -52,6 +54,11 @@ class FundedStatement(NamedTuple):
     def can_settle(self) -> bool:
         """Whether there is a transfer or a final set-off to record."""
         return bool(self.transfer_minor or (self.list_entries() and not self.is_waiting))
+
+    def withhold_arrears(self, member_id: bytes, arrears_minor: int) -> FundedStatement:
+        """Keep back from the payout what its member owes for earlier months."""
+        payout_minor = self.max_payout_minor - min(arrears_minor, self.transfer_minor, self.max_payout_minor)
+        return self._replace(max_payout_minor=payout_minor, debtor_ids=self.debtor_ids | {member_id})
 
     def format_debtors(self, get_member_name: Callable[[bytes], str]) -> str:
         """Return the names of `debtor_ids` as one text."""
@@ -83,6 +90,7 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
     debts = _sum_debts(run.lines)
     funds = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
     unpassed = Counter[StatementKey]()
+    unpaid_claims = defaultdict[StatementKey, dict[bytes, int]](dict)
     awaited: dict[StatementKey, set[bytes]] = {}
     overdrawn = Counter[str]()
     overdrawn_by: dict[str, set[bytes]] = {}
@@ -100,7 +108,9 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
         funds[key] -= passed_minor
         unpassed[key] = owed_minor - passed_minor
         for creditor, debt_minor in debts[key].items():
-            funds[creditor] += debt_minor * passed_minor // owed_minor
+            share_minor = debt_minor * passed_minor // owed_minor
+            funds[creditor] += share_minor
+            unpaid_claims[creditor][member_id] = debt_minor - share_minor
             if passed_minor < owed_minor:
                 awaited.setdefault(creditor, set()).update(debtor_ids)
     funded = {}
@@ -110,7 +120,9 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
         payout_minor = max(0, funds[key] - overdrawn[currency])
         debtor_ids = awaited.get(key) or overdrawn_by.get(currency, {member_id})
         uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor >= 0 else 0
-        funded[key] = FundedStatement(statement, payout_minor, fee_refunds.get(key, 0), debtor_ids, uncovered_minor)
+        funded[key] = FundedStatement(
+            statement, payout_minor, fee_refunds.get(key, 0), debtor_ids, uncovered_minor, unpaid_claims[key]
+        )
     return funded
 
 
