@@ -8,9 +8,10 @@ from coopnode.modules.joint_payments.licenses import CollectingLicense
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS, MemberStatement
+from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.billing_statements import load_statements
+from coopnode.shop.treasury.funding import fund_statements
 from coopnode.shop.treasury.totals import AccountingPeriod
 
 
@@ -55,8 +56,14 @@ class CollectingBalances:
             for row in run.discrepancies
             if (row.seller, row.buyer, row.currency) == account
         )
-        statement = run.statements.get((account.seller, account.currency), MemberStatement())
-        return statement.outstanding_minor + max(0, disputed_minor, billed_minor - agreed_minor)
+        unreported_minor = max(0, disputed_minor, billed_minor - agreed_minor)
+        funded = fund_statements(run, {}).get((account.seller, account.currency))
+        if funded is None:
+            return unreported_minor
+        # The seller's statement can be settled by a set-off although the collector has paid nothing.
+        if unpaid_minor := funded.unpaid_claims.get(account.collector):
+            return max(unpaid_minor, funded.statement.outstanding_minor) + unreported_minor
+        return funded.statement.outstanding_minor + unreported_minor
 
     @cached_property
     def _last_settled_months(self) -> dict[tuple[bytes | None, str], int]:

@@ -157,8 +157,13 @@ def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Mess
 
 def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
     if order.is_collected and (order.number or order.status is OrderStatus.ORDERED):
+        claim_minor = get_collectible_minor(order)
         return PaymentShare(
-            get_collectible_minor(order), order.receipt_minor, takes_receipts=True, released_minor=order.released_minor
+            claim_minor,
+            order.receipt_minor,
+            takes_receipts=True,
+            released_minor=order.released_minor,
+            added_minor=max(0, claim_minor - (order.placement or {})["total_minor"]),
         )
     is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
     is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)

@@ -130,6 +130,8 @@ def refund_payment(
         raise InvalidInputError(
             "An order of this payment is missing since a restore, so less may be due. Enter the amount."
         )
+    elif view.advances and not request.amount.strip():
+        raise InvalidInputError("{warning} To advance it, enter the amount.", warning=" ".join(view.advances))
     elif view.stripe and view.stripe.refundable.minor and not request.method:
         amount = request.amount.strip()
         amount_minor = parse_price_input(amount, view.joint.paid.currency, "amount") if amount else None

@@ -33,6 +33,13 @@ class PaymentShare(NamedTuple):
     receipt_minor: int = 0
     takes_receipts: bool = False
     released_minor: int = 0
+    added_minor: int = 0
+    """The part of the claim that came after the order was placed, such as by a final weight."""
+
+    @property
+    def unpaid_placed_minor(self) -> int:
+        """What is missing of the amount for which the order was placed."""
+        return max(0, self.claim_minor - self.added_minor - self.receipt_minor)
 
 
 def list_receipts(order: OrderState) -> list[CountedReceipt]:
@@ -61,16 +68,19 @@ def get_paid_ms(order: OrderState, event: OrderEvent) -> int:
 def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
     """Return the index of the order that gets the next receipt and its total, or None if all are up to date.
 
-    Money pays the orders in turn. An overpaid order is reduced only as far as the buyer has got the money back, or
-    owes it for another order, because until then they keep their claim against its seller.
+    Money pays the orders in turn, and only then what was added to them. An overpaid order is reduced only as far as the
+    buyer has got the money back, or owes it for another order, because until then they keep their claim against its
+    seller.
     """
     free_minor = held_minor - sum(share.receipt_minor for share in shares)
     missing_minor = sum(max(0, share.claim_minor - share.receipt_minor) for share in shares) - free_minor
+    spare_minor = max(0, free_minor - sum(share.unpaid_placed_minor for share in shares))
     for index, share in enumerate(shares):
         if share.takes_receipts and share.receipt_minor > share.claim_minor and missing_minor > 0:
             return index, max(share.claim_minor, share.receipt_minor - missing_minor)
-        if share.takes_receipts and share.receipt_minor < share.claim_minor and free_minor > 0:
-            return index, min(share.claim_minor, share.receipt_minor + free_minor)
+        available_minor = min(free_minor, share.unpaid_placed_minor + spare_minor)
+        if share.takes_receipts and share.receipt_minor < share.claim_minor and available_minor > 0:
+            return index, min(share.claim_minor, share.receipt_minor + available_minor)
     return None
 
 

@@ -77,6 +77,8 @@ class JointPaymentView(Struct):
     orders: list[CoveredOrderView]
     is_incomplete: bool
     """Whether a restore has lost an order that its seller has not returned."""
+    advances: list[str]
+    """A warning for each seller whose refund the collector would pay with their own money."""
     follow_up: str
     """What the collector has to look after, or ""."""
     stripe: StripeOrderStatus | None

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from functools import partial
 
+from coopnode.common.i18n import _
+from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.collector import find_follow_up, iter_covered_orders
+from coopnode.modules.joint_payments.collector import CoveredOrder, find_follow_up, iter_covered_orders
 from coopnode.modules.joint_payments.rpc_schemas import CollectingAccountView, CoveredOrderView, JointPaymentView
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -14,6 +17,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.orders import descriptions, handlers, loading
 from coopnode.shop.orders.views import get_order_version
 from coopnode.shop.payments import providers, recording
@@ -78,7 +82,26 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
             for _, order, share in covered
         ],
         is_incomplete=any((row.order.request or {})["joint_payment"]["order_count"] > known_count for row in covered),
+        advances=list(_describe_advances(tx, context, covered)) if payment.balance_due_minor < 0 else [],
         follow_up=follow_up.translate() if follow_up else "",
         stripe=None if provider is None else provider.build_status(tx, payment_id, payment),
         version=get_order_version(payment),
     )
+
+
+def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[CoveredOrder]) -> Iterator[str]:
+    """Only this month's takings secure a refund: earlier statements are paid out whatever happens later."""
+    month = to_month(context.env.now_ms())
+    for _thread_id, order, share in covered:
+        account = CollectingAccount(get_party_member_id(order.seller), context.member_id, order.currency)
+        refund_minor = order.collected_minor - share.claim_minor
+        if refund_minor <= 0 or account.seller == account.collector:
+            continue
+        takings_minor = max(0, tx.table(CollectingTable).sum_by_month(account, 0).get(month, 0))
+        if refund_minor > takings_minor:
+            yield _(
+                "You no longer hold {amount} of this refund. Either ask {name} to refund the buyer, or advance it at "
+                "your own risk until their next statement.",
+                amount=format_money(refund_minor - takings_minor, order.currency),
+                name=CatalogReader(tx, context).get_member_name(account.seller),
+            )

@@ -21,6 +21,7 @@ from coopnode.shop.cart.checkout import list_checkout_orders
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
+from coopnode.shop.orders.rpc_schemas import BuyItems
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -29,8 +30,9 @@ from tests.modules.bills.billing_coop import COOP_IBAN
 from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop
 from tests.modules.stripe.card_shop import CardShop
-from tests.shop.treasury.treasury_coop import publish_all_accounts
+from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 from tests.support.message_recovery import back_up, restore
+from tests.support.order_environment import CUSTOMER
 from tests.support.stripe_server import API_KEY, running_stripe
 
 
@@ -310,6 +312,37 @@ def test_buyer_whom_both_have_refunded_owes_the_seller(coop: CollectingCoop) -> 
     books = coop.ask_hledger("anna", "2027-12")
     assert (coop.get_debt("anna"), books["Assets:Co-op clearing account"]) == (0, 0)
     assert books["Assets:Accounts receivable"] == 1_190
+
+
+def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_the_next_payout(
+    coop: CollectingCoop,
+) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.settle("2027-12")
+    report_cash(coop, cart.orders["anna"], 1_190)
+    with pytest.raises(InvalidInputError, match=r"no longer hold €11\.90 of this refund"):
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+
+    set_time(coop.env, "2028-02-05T09:00Z")
+    coop.import_transfer(coop.check_out(anna=3, bert=1), 4_760, "2028-02-05")
+    publish_all_accounts(coop.env.post)
+    coop.run("cara", MarkStatementPaid, member="bert", period="2028-02")
+    assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-02")["withheld"]["minor"] == 1_190
+
+
+def test_set_off_does_not_free_the_limit_of_a_collector_who_has_paid_nothing(coop: CollectingCoop) -> None:
+    set_policy(coop.env.net, "central_billing", "yes")
+    coop.import_transfer(coop.check_out(cara=1, bert=1), 2_380)
+    limit = {"max_total_minor": 2_380, "currency": "EUR", "shipping_method": "pick-up"}
+    order = coop.run("cara", BuyItems, member="anna", items=[["PAN", 2]], customer=CUSTOMER, price_limit=limit)["id"]
+    coop.env.send_event("anna", order, "shipment", status="ready")
+    coop.env.send_event("cara", order, "receive")
+    publish_all_accounts(coop.env.post)
+    assert coop.run("cara", MarkStatementPaid, member="cara", period="2027-12")["amount"]["minor"] < 0
+    assert coop.get_debt("cara") == 1_190
 
 
 def test_neither_side_can_date_money_before_the_order(coop: CollectingCoop) -> None:
