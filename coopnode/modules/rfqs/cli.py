@@ -97,7 +97,7 @@ def quote_request(
         else schemas.QuotedItemInput(item, sku, price, quantity)
         for item, sku, quantity, price in lines
     ]
-    _print_rfq(state.execute(schemas.QuoteRfq(lines=items, shipping_fee=shipping, **fields)))
+    _print_rfq(state.execute(schemas.QuoteRfq(lines=items, shipping_fee=shipping, **fields)), is_received=True)
 
 
 def _print_responses(result: schemas.RfqResponseList) -> None:
@@ -119,7 +119,7 @@ def _print_quotes(result: schemas.RfqQuoteList) -> None:
     for heading, views in (("sent", result.sent), ("received", result.received)):
         output.print_line(f"{output.pluralize(len(views), 'request')} {heading}.")
         for view in views:
-            _print_rfq(view)
+            _print_rfq(view, is_received=views is result.received)
 
 
 def _format_item(item: schemas.OfferedItem) -> str:
@@ -131,7 +131,7 @@ def _format_item(item: schemas.OfferedItem) -> str:
     return text if item.covered_percent == 100 else f"{text} ({item.covered_percent}% of the quantity)"
 
 
-def _print_rfq(view: schemas.RfqView) -> None:
+def _print_rfq(view: schemas.RfqView, *, is_received: bool = False) -> None:
     output.exit_if_json(view)
     quotes = [answer.quote for answer in view.answers]
     rows = []
@@ -143,7 +143,8 @@ def _print_rfq(view: schemas.RfqView) -> None:
     rows.append(("delivery", *(quote.delivery_date if quote else "" for quote in quotes)))
     rows.append(("order", *(f"{answer.order[:SHORT_ID_LENGTH]} {answer.status}" for answer in view.answers)))
     output.print_line(f"{view.title} ({view.id})")
-    output.print_table(("item", *(answer.member_name for answer in view.answers)), rows)
+    prefix = "your quote to " if is_received else ""
+    output.print_table(("item", *(prefix + answer.member_name for answer in view.answers)), rows)
 
 
 add_operation(

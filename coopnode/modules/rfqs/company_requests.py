@@ -13,6 +13,7 @@ from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
+from coopnode.modules.rfqs import comparison
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.modules.rfqs.tables import SentRfqTable
@@ -132,6 +133,9 @@ def notify_requester(tx: Transaction, context: NodeContext, thread_id: bytes, or
     tx.table(SentRfqTable).save(replace(sent, requester=""))
     name = context.get_trading_names(tx).get_name(get_party_member_id(order.seller))
     subject = Message("New quote from {name}", name=name)
+    quote = requests.build_quote(order, comparison.list_requested_items(order.request or {}))
+    if quote is not None and not quote.is_complete:
+        subject = Message("Incomplete quote from {name}", name=name)
     text = Message(
         "{name} has quoted {total} for your request “{title}”:",
         name=name,

@@ -94,10 +94,12 @@ class RfqView(Struct):
 
     @property
     def ranked_answers(self) -> list[RfqAnswer]:
-        """The answers with valid quotes first, led by the lowest, since a phone shows only one or two."""
+        """The answers with valid, complete quotes first, led by the lowest, since a phone shows only one or two."""
 
         def get_rank(answer: RfqAnswer) -> tuple[bool, ...]:
-            return answer.quote is None, answer.status in ("expired", "rejected", "canceled"), not answer.is_lowest
+            is_void = answer.status in ("expired", "rejected", "canceled")
+            is_complete = answer.quote is not None and answer.quote.is_complete
+            return answer.quote is None, is_void, not is_complete, not answer.is_lowest
 
         return sorted(self.answers, key=get_rank)
 

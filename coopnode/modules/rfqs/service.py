@@ -127,7 +127,7 @@ def build_view(tx: Transaction, context: NodeContext, rfq_id: bytes, rows: Seque
     rfq = request["rfq"]
     answers = []
     for row, order in zip(rows, orders, strict=True):
-        quote = _build_quote(order, comparison.list_requested_items(request))
+        quote = build_quote(order, comparison.list_requested_items(request))
         is_expired = order.status is OrderStatus.QUOTED and quote is not None and quote.until_ms < now_ms
         seller_events = (event for event in order.history if event.side is OrderSide.SELLER and event.reason is None)
         messages = [event for event in seller_events if event.kind in (OrderEventKind.COMMENT, OrderEventKind.REJECT)]
@@ -156,7 +156,7 @@ def build_view(tx: Transaction, context: NodeContext, rfq_id: bytes, rows: Seque
     )
 
 
-def _build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]) -> RfqQuote | None:
+def build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]) -> RfqQuote | None:
     """Return an order's quote with its first shipping method, or None unless each of its lines answers one item."""
     quote = order.quote
     if quote is None or order.quote_id is None or "offer" not in quote:

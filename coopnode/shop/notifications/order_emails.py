@@ -319,6 +319,8 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
     """Yield when and where the goods are handed over, and how they are paid."""
     if order.status in _FAILED_STATUSES:
         return
+    if shows_address and order.purchase_order_number:  # Like the address, it is the buyer's text.
+        yield EmailSection(lines=[format_row(_("Purchase order number"), order.purchase_order_number)])
     if order.collector and order.side == OrderSide.BUYER:
         yield EmailSection(_("Delivery"), [_("{name} will deliver it to you.", name=order.collector_name)])
     elif (method := order.shipping_method) is not None:

@@ -104,7 +104,7 @@ async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> No
     assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer | {"lines.0.price": "x"})).status == 400
     assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer)).status == 303
     assert 'value="1.20"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
-    assert [email["Subject"] for email in await take_emails(shop)] == ["New quote from The Mill"]
+    assert [email["Subject"] for email in await take_emails(shop)] == ["Incomplete quote from The Mill"]
     page = await ada.page(sent.headers["Location"])
     assert "Not offered" in page.text
     (quote,) = [str(row["value"]) for row in input_elements(page) if row.get("name") == "quote"]
