@@ -24,6 +24,7 @@ MODULE = Module(
             "list_obligations",
             "order_changed",
         ],
+        "business_orders": ["list_cost_centers", "list_unapproved_orders", "submit_business_order"],
         "suppliers": ["find_company"],
         "operations": ["list_business_names"],
         "privacy": ["build_privacy_fact"],

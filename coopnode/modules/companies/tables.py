@@ -196,6 +196,10 @@ class CompanyTable(FeatureTable):
         condition = "account_id = ? AND decided_at_ms >= ?" + ("" if status is None else f" AND status = '{status}'")
         return self._select_purchases(condition, account_id, decided_since_ms)
 
+    def list_pending_purchases(self) -> list[PurchaseRow]:
+        """Return the purchases that await approval in any company."""
+        return self._select_purchases("status = ?", PurchaseStatus.PENDING.value)
+
     def _select_purchases(self, condition: str, *values: object) -> list[PurchaseRow]:
         return self._select(PurchaseRow, f"WHERE {condition} ORDER BY number DESC, cart_id", values)
 

@@ -208,7 +208,12 @@ def build_room_context(
 
 
 def redirect_to_result(base_path: str, tab: str, result: object = None) -> web.Response:
-    """After a goal room action, redirect to its tab, showing the private link of a guest who was just added."""
+    """After a goal room action, redirect to its tab, showing the private link of a guest who was just added.
+
+    A *result* that is a path leads there instead.
+    """
+    if isinstance(result, str):
+        return see_other(result)
     if isinstance(result, schemas.RoomInvitation) and result.access_token:
         return see_other(base_path, tab=tab, link=str(result.seat))
     if isinstance(result, RoomActionResponse) and result.needs_confirmation:

@@ -35,7 +35,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id, get_party_
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import validate_private_fields
 from coopnode.protocol.orders.totals import OrderTotal
-from coopnode.shop.cart import checkout
+from coopnode.shop.cart import business_orders, checkout
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import notifications, offers
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT
@@ -50,7 +50,18 @@ from coopnode.shop.payments.views import describe_payment_method
 
 log = logging.getLogger(__name__)
 ADDRESS_FIELDS = ("street", "postcode", "city", "region", "country")
+CUSTOMER_FIELDS = ("name", "email", "company", "vat_id", *ADDRESS_FIELDS)
 _LINE = re.compile(r"(?P<item>.+): (?:(?P<quantity>[^ ]+) x )?(?P<price>[^:+]+?)(?: \+ ?(?P<tax>[^:+]+))?")
+
+
+class Acceptance(msgspec.Struct, frozen=True):
+    """An offer that the buyer may order as they saw it, and the order for it."""
+
+    item: RoomItem
+    offer: SellerOffer
+    total_minor: int
+    access_token: str
+    draft: checkout.SellerOrderDraft
 
 
 def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
@@ -141,49 +152,80 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """
     tx = actor.mailbox.tx
     context = actor.mailbox.context
-    room = actor.room
-    is_guest = is_guest_party(actor.party)
-    guest = tx.table(GoalRoomTable).get_guest_by_seat(room.room_id, get_party_seat(actor.party))
+    guest = _find_guest(actor)
     if code := get_text(form, "confirmation"):
         if guest is None or (confirmed := confirmations.read_code(context, guest, code)) is None:
             raise InvalidInputError("This link has expired. Accept the offer again to get a new one.")
         form = {**form, **confirmed}
+    acceptance = prepare_acceptance(actor, form, is_confirmed=bool(code))
+    if acceptance is None:
+        return []
+    customer = parse_customer(actor, form, acceptance.offer)
+    if guest is not None and context.config.smtp_server and not code:
+        fields = {name: get_line(form, name) for name in CUSTOMER_FIELDS} | {
+            "key": acceptance.item.key.hex(),
+            "total": format_minor(acceptance.total_minor, acceptance.offer.currency),
+            "email": customer["email"],
+            "fingerprint": compute_fingerprint(acceptance.item),
+        }
+        confirmations.request_confirmation(tx, context, guest, fields)
+    else:
+        place_order(actor, acceptance, customer, is_confirmed=bool(code))
+    return []
+
+
+def prepare_acceptance(actor: RoomActor, form: ActionInput, *, is_confirmed: bool) -> Acceptance | None:
+    """Return the order for the offer with `key`, or None after a double submission. Raises InvalidInputError.
+
+    *is_confirmed* says whether a guest has proved that the `email` is theirs.
+    """
+    tx = actor.mailbox.tx
+    context = actor.mailbox.context
+    room = actor.room
     item = parsing.resolve_item(room, get_text(form, "key"), OFFER)
     if actor.party != room.buyer:
         raise InvalidInputError("Only the buyer can accept an offer.")
     offer = decode_quote(item)
     repeatable = find_checkout(tx, context, room.room_id, item)
     if repeatable.order is not None:
-        return []  # A double submission.
+        return None
+    if repeatable.thread_subject in (business_orders.list_unapproved_orders.run_until_result(tx) or {}):
+        raise InvalidInputError("The order for this offer already awaits approval. See your company's orders.")
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
     total_minor = estimate_total(tx, context, room, item, offer).total_minor
-    total = (total_minor, offer.currency)
-    _require_as_seen(form, item, offer, total)
-    customer = _parse_customer(actor, form, offer, guest.email if guest else "")
-    if guest is not None and context.config.smtp_server and not code:
-        fields = {name: get_line(form, name) for name in ("name", *ADDRESS_FIELDS)}
-        fields |= {"key": item.key.hex(), "total": format_minor(*total), "email": customer["email"]}
-        fields["fingerprint"] = compute_fingerprint(item)
-        confirmations.request_confirmation(tx, context, guest, fields)
-        return []
+    _require_as_seen(form, item, offer, (total_minor, offer.currency))
+    guest = _find_guest(actor)
+    if guest and guest.email and parse_email(get_line(form, "email")).lower() not in ("", guest.email.lower()):
+        raise InvalidInputError("Order with {email}, the address to which this room belongs.", email=guest.email)
     draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer, total_minor)
-    note = _describe_origin(actor, guest, is_confirmed=bool(code))
+    note = _describe_origin(actor, guest, is_confirmed=is_confirmed)
     draft = replace(draft, thread_subject=repeatable.thread_subject, note=note)
-    drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
-    token = repeatable.access_token
+    if not offer.payment:
+        draft = replace(draft, payment_method="monthly statement")  # rules out any other
+    return Acceptance(item, offer, total_minor, repeatable.access_token, draft)
+
+
+def place_order(actor: RoomActor, acceptance: Acceptance, customer: dict[str, Any], *, is_confirmed: bool) -> None:
+    """Send the order of a member or a person. Raises NodeError."""
+    tx = actor.mailbox.tx
+    context = actor.mailbox.context
+    token = acceptance.access_token
     checkout.check_out(
         tx,
         context,
         token,
-        drafts,
+        [acceptance.draft],
         customer,
         {},
-        seat=GUEST_SEAT if is_guest else MEMBER_SEAT,
-        verified_email=customer["email"].lower() if code else "",
+        seat=GUEST_SEAT if is_guest_party(actor.party) else MEMBER_SEAT,
+        verified_email=customer["email"].lower() if is_confirmed else "",
     )
     notifications.save_access_token(tx, context, checkout.hash_access_token(token), token)
-    return []
+
+
+def _find_guest(actor: RoomActor) -> RoomGuestRow | None:
+    return actor.mailbox.tx.table(GoalRoomTable).get_guest_by_seat(actor.room.room_id, get_party_seat(actor.party))
 
 
 def compute_fingerprint(item: RoomItem) -> str:
@@ -217,17 +259,22 @@ def _describe_origin(actor: RoomActor, guest: RoomGuestRow | None, *, is_confirm
     )
 
 
-def _parse_customer(actor: RoomActor, form: ActionInput, offer: SellerOffer, known_email: str) -> dict[str, Any]:
+def parse_customer(actor: RoomActor, form: ActionInput, offer: SellerOffer) -> dict[str, Any]:
     """Return the buyer's details. They are checked now, so that a confirmation does not fail because of them."""
     is_guest = is_guest_party(actor.party)
-    email = parse_email(get_line(form, "email")) or known_email
-    if known_email and email.lower() != known_email.lower():
-        raise InvalidInputError("Order with {email}, the address to which this room belongs.", email=known_email)
+    guest = _find_guest(actor)
+    email = parse_email(get_line(form, "email")) or (guest.email if guest else "")
     customer: dict[str, Any] = {"name": get_line(form, "name"), "email": email}
     if is_guest and not all(customer.values()):
         raise InvalidInputError("Enter your name and email address for the order.")
     if address := {name: get_line(form, name) for name in ADDRESS_FIELDS if get_text(form, name)}:
         customer["shipping_address"] = address
+    if company := get_line(form, "company"):
+        customer["name"] = company
+    if vat_id := get_line(form, "vat_id"):
+        customer["vat_id"] = vat_id
+    if company and address:  # The invoice needs it even if nothing is shipped.
+        customer["billing_address"] = address
     details = prepare_customer(actor.mailbox, customer, is_guest=is_guest)
     if is_guest and offer.delivery is not None and details.shipping_address is None:
         raise InvalidInputError("This offer needs a shipping address.")

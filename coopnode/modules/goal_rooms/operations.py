@@ -247,7 +247,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "add_offer": RoomAction(offers.add_offer, ("key", "lines", *OfferTermsInput.__struct_fields__)),
     "accept_offer": RoomAction(
         offers.accept_offer,
-        ("key", "total", "fingerprint", "terms", "name", "email", *offers.ADDRESS_FIELDS, "confirmation"),
+        ("key", "total", "fingerprint", "terms", *offers.CUSTOMER_FIELDS, "confirmation"),
     ),
     "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
     "acknowledge": RoomAction(actions.acknowledge_handover, ()),

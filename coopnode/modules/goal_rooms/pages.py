@@ -18,7 +18,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import confirmations, forms, guests, operations, seats, service
+from coopnode.modules.goal_rooms import account_orders, confirmations, forms, guests, operations, seats, service
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
@@ -32,6 +32,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.shop.buyers.guests import retention
+from coopnode.shop.buyers.pages.session import BuyerAuth
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.site import csrf, hooks
 from coopnode.shop.site.admin.auth import AdminAuth, Form, read_form
@@ -48,6 +49,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     node = services.node
     limits = services.get(GuestRoomLimits)
     auth = AdminAuth(node)
+    buyer_auth = BuyerAuth(node)
 
     # New room
 
@@ -60,7 +62,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return mark_no_store(
                 see_other("/admin/rooms", **({"invite": request.query["invite"]} if "invite" in request.query else {}))
             )
-        return await render_goal_form(request, request.query, "")
+        session = await buyer_auth.find_session(request)
+        contact = {"name": session.user.name, "email": session.user.email} if session else {}
+        return await render_goal_form(request, {**contact, **request.query}, "")
 
     async def render_goal_form(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.Response:
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
@@ -108,6 +112,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         room = guest.room_id.hex()
         subscription_id = seats.get_subscription_id(guest.room_id, guest.seat)
         code = form.get("confirmation") or request.query.get("confirmation", "")
+        shows_offers = forms.get_tab(request) == "offers"
+        session = await buyer_auth.find_session(request) if shows_offers else None
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = forms.build_room_context(tx, node.context, catalog, request, room, room_path, form, guest.seat)
@@ -118,6 +124,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
                 "qr_code": qr_code,
                 "email": guest.email,
+                "account_form": account_orders.build_form(tx, session) if session else None,
+                "unapproved": account_orders.list_unapproved_offers(tx, node.context, guest) if shows_offers else {},
                 "is_emailed": "emailed" in request.query,
                 "confirmation": code,
                 "pending_order": confirmations.read_code(node.context, guest, code) if code else None,
@@ -136,8 +144,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         csrf.check_origin(request, node.context.config.public_url)
         guest = await require_guest(request)
         form = await read_form(request)
+        session = await buyer_auth.find_session(request)
 
         def perform(tx: Transaction) -> object:
+            if account_orders.is_account_order(form, session):
+                return account_orders.accept_offer(tx, node.context, guest, session, form)
             if form.get("action") == "set_email":
                 current = seats.require_guest_by_token(tx, request.match_info["token"])
                 guests.set_guest_email(tx, node.context, current, form.get("email", ""))

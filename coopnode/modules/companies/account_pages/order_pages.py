@@ -91,6 +91,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         content = service.load_request(purchase)
         for draft in content.drafts:
             terms = SellerTerms(tx, context, draft.seller)
+            seen_lines = draft.price_limit.seen_lines if draft.price_limit and draft.offer_id else ()
+            offered = {line["sku"]: line.get("title") for line in seen_lines}
             current = None
             if purchase.status is PurchaseStatus.PENDING:
                 current = estimate_again(tx, catalog, access, draft, content.shipping_address or PostalAddress())
@@ -99,7 +101,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 "limit": draft.price_limit,
                 "current": current,
                 "lines": [
-                    (sku, (terms.get_listing(sku) or {}).get("title", sku), quantity) for sku, quantity in draft.items
+                    (sku, offered.get(sku) or (terms.get_listing(sku) or {}).get("title", sku), quantity)
+                    for sku, quantity in draft.items
                 ],
             }
 
