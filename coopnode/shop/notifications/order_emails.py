@@ -310,6 +310,10 @@ def _iter_totals(order: OrderView, total_minor: int) -> Iterator[EmailRow]:
             name += ", " + i18n.ngettext("{number} day", "{number} days", method.days[1])
         yield EmailRow(name, format_money(method.fee.minor, order.currency))
     shown_minor = total_minor if method is None else method.total.minor
+    listed_minor = sum(line.amount.minor for line in order.lines) + (method.fee.minor if method else 0)
+    listed_minor += sum(discount.amount.minor for discount in order.discounts)
+    if shown_minor > listed_minor:
+        yield EmailRow(_("Tax on net prices"), format_money(shown_minor - listed_minor, order.currency))
     yield EmailRow(_("Total"), format_money(shown_minor, order.currency), is_total=True)
     for tax in order.taxes if shown_minor == total_minor else ():  # A quote's taxes leave out the shipping.
         yield EmailRow(describe_included_tax(tax), format_money(tax.tax.minor, order.currency))

@@ -58,7 +58,8 @@ async def test_company_orders_an_offer_once_after_approval(shop: RunningNode) ->
     assert (sale.status, sale.customer.name, sale.purchase_order_number) == ("accepted", "Harbor Canteen GmbH", "K-7")
     assert sale.number in (await rita.page(path)).text
     assert "367.00" in (await ada.page(f"{PATH}/spend")).text
-    assert any("Purchase order number: K-7" in get_text(email) for email in await take_emails(shop))
+    (confirmation,) = [text for text in map(get_text, await take_emails(shop)) if "Purchase order number: K-7" in text]
+    assert "57.00" in confirmation.partition("Tax on net prices")[2]
 
 
 async def test_personal_account_orders_without_a_link(shop: RunningNode) -> None:

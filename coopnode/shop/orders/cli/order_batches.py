@@ -59,7 +59,7 @@ def _parse_query(criteria: dict[str, Any], default_status: str = "placed") -> Or
 def list_orders(state: CliContext, /, *, purchases: bool, limit: int, **criteria: Any) -> None:
     """List orders, starting with those that need your action."""
     # Most quotes of a seller are abandoned carts, whereas a buyer is waiting for each of theirs.
-    query = _parse_query(criteria, "all" if purchases else "placed")
+    query = _parse_query(criteria, "all" if purchases or criteria["needs_action"] else "placed")
     response = state.execute(query.to_request(ListOrders, side=BUYER if purchases else SELLER, limit=limit))
     output.exit_if_json(response)
     if not response.orders:
