@@ -155,13 +155,13 @@ def parse_decimal(text: str, unit: str = "") -> str:
     return formatted
 
 
-def find_by_prefix(names: Mapping[bytes, str], query: str) -> list[bytes]:
-    """Return the keys that match by hex prefix, or else by name, or else by the start of the name."""
+def find_by_prefix(names: Mapping[bytes, str], query: str, *, prefers_exact: bool = True) -> list[bytes]:
+    """Return the keys that match by hex prefix, or else by name if *prefers_exact*, or else by its start."""
     needle = " ".join(query.split()).casefold()
     names = {key: " ".join(name.split()).casefold() for key, name in names.items()}
     return (
         [key for key in names if len(needle) >= member_names.MIN_ID_PREFIX_LENGTH and key.hex().startswith(needle)]
-        or [key for key, name in names.items() if needle and name == needle]
+        or [key for key, name in names.items() if prefers_exact and needle and name == needle]
         or [key for key, name in names.items() if needle and name.startswith(needle)]
     )
 

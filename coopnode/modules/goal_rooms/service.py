@@ -205,7 +205,9 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
 
 def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = MEMBER_SEAT) -> LoadedRoom:
     """Return the room matching an ID or title prefix. Raises NotFoundError or InvalidInputError."""
-    matches = find_by_prefix({row.room_id: row.title for row in tx.table(GoalRoomTable).list_summaries(seat)}, text)
+    titles = {row.room_id: row.title for row in tx.table(GoalRoomTable).list_summaries(seat)}
+    # Any member can open a room whose title is what this one types for another.
+    matches = find_by_prefix(titles, text, prefers_exact=False)
     if len(matches) > 1:
         raise InvalidInputError(
             "Several rooms begin with '{text}'. Enter more of the title, or an ID from `coopnode room list`.", text=text

@@ -36,6 +36,13 @@ def run_ok(member: NodeCli, *args: str) -> str:
     return result.stdout
 
 
+def test_room_with_a_shorter_title_does_not_capture_a_prefix(room_env: RoomEnvironment) -> None:
+    solar = open_offline_cli(room_env, "solar")
+    for title in ("Solar roof", "Solar"):
+        run_ok(solar, "room", "add", title, "--prospect", "Gil", "--goal", "Grow")
+    assert "Several rooms" in solar.invoke("room", "comment", "solar", "Secret").stderr
+
+
 def test_seller_runs_a_room_on_the_command_line(room_env: RoomEnvironment, tmp_path: Path) -> None:
     room_env.add_product("solar", "crm", 1_190_000)
     solar = open_offline_cli(room_env, "solar")
