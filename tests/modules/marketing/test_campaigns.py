@@ -152,7 +152,7 @@ def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEn
 
 def test_only_the_starter_edits_and_all_offers_stay(env: OrderEnvironment) -> None:
     run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
-    edited = get_campaign(env) | {"text": "Just in."}
+    edited = get_campaign(env) | {"text": "Just in.", "editor_name": "cara"}
     with pytest.raises(NodeError, match="Only the member who started"):
         run(env, "anna", schemas.EditCampaign, text="Mine.")
     run(env, "cara", schemas.EditCampaign, text="Just in.")
@@ -307,8 +307,9 @@ async def test_campaign_with_the_same_code_does_not_disable_the_original(
     code = original["code"]
     monkeypatch.setattr("coopnode.modules.marketing.campaigns.service.get_code", lambda _campaign: code)
     env.net.run_operation("cara", rpc(schemas.AddCampaign), title="Harvest", last_day="2027-01-16")
-    for text in (code, "Harvest"):
-        assert env.net.run_operation("anna", rpc(schemas.GetCampaign), campaign=text)["campaign"] == original
+    assert env.net.run_operation("anna", rpc(schemas.GetCampaign), campaign=original["code"])["campaign"] == original
+    with pytest.raises(NodeError, match="Several campaigns"):
+        run(env, "anna", schemas.GetCampaign)
     with pytest.raises(NodeError, match=original["id"]):
         get_campaign(env)
     async with serve_member(env.net, "bert") as node:

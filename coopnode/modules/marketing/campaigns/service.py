@@ -50,14 +50,17 @@ class CampaignReader:
         """Return the campaigns that a code, a title or the start of an ID can mean.
 
         Any member can copy a title, or try texts until they get another campaign's code. Only what they cannot forge
-        settles a tie: the members' vote, and that this shop takes part.
+        settles a tie of codes: the members' vote, and that this shop takes part. Nothing settles one of titles, which
+        can be edited.
         """
         campaigns = self.campaigns.values()
         by_id = [campaign for campaign in campaigns if len(text) >= _MIN_ID_CHARS and campaign.id.startswith(text)]
         by_code = [campaign for campaign in campaigns if get_code(campaign) == text.upper()]
         by_title = [campaign for campaign in campaigns if campaign.content.title.upper() == text.upper()]
-        matches = by_id or list(filter(self._is_featured, by_code)) or by_code or by_title
-        return [campaign for campaign in matches if self._context.member_id in campaign.publishers] or matches
+        matches = by_id or list(filter(self._is_featured, by_code)) or by_code
+        return (
+            [campaign for campaign in matches if self._context.member_id in campaign.publishers] or matches or by_title
+        )
 
     def require(self, text: str) -> JointCampaign:
         """Return the campaign with a code, a title or the start of an ID. Raises NodeError for none or several."""
@@ -110,6 +113,7 @@ class CampaignReader:
             phase=content.get_phase(get_today(self._context)),
             is_featured=self._is_featured(campaign),
             publisher_names=tuple(map(self._catalog.get_member_name, sellers)),
+            editor_name=self._catalog.get_member_name(content.starter) if campaign.edit and content.starter else "",
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
         )
 
