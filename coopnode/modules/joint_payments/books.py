@@ -54,13 +54,16 @@ def order_changed(tx: Transaction, local: hooks.LocalOrder, row: OrderRow, previ
     currency = (order.request or {})["joint_payment"]["currency"]
     account = CollectingAccount(get_party_member_id(order.seller), get_party_member_id(order.buyer), currency)
     is_expected = is_licensed and row.payment_status in status.OPEN_STATUSES
+    unpaid_minor = get_collectible_minor(order) - order.collected_minor if is_expected else 0
+    if is_licensed:  # Otherwise a collector could free the limit by claiming a refund that the seller has paid.
+        unpaid_minor += max(0, order.refunded_minor - order.paid_minor)
     tx.table(CollectingTable).save_order(
         CollectedOrderRow(
             local.thread_id,
             payment_id,
             *account,
             created_at_ms=order.history[0].message.sent_at_ms,
-            unpaid_minor=get_collectible_minor(order) - order.collected_minor if is_expected else 0,
+            unpaid_minor=unpaid_minor,
             collected_minor=order.collected_minor,
             remitted_minor=order.remitted_minor,
         )

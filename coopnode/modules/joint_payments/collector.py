@@ -21,7 +21,7 @@ from coopnode.modules.joint_payments.receipts import (
     plan_late_refund,
     plan_receipt,
 )
-from coopnode.modules.joint_payments.tables import CollectingTable
+from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import suspect_threads
@@ -40,6 +40,7 @@ from coopnode.protocol.orders.events import (
 )
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
@@ -88,7 +89,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     """Index a joint payment, and take the next step that its orders and its money call for."""
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
-    covered = list(iter_covered_orders(tx, payment_id, payment))
+    covered = list_covered_orders(tx, payment_id, payment, mailbox.context.env.now_ms())
     books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
         tx.table(OrderTable).defer(payment_id, mailbox.context.env.now_ms())
@@ -111,8 +112,37 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
         _send_receipt(mailbox, payment, covered)
 
 
-def iter_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState) -> Iterator[CoveredOrder]:
-    """Yield a joint payment's orders in the sequence in which they are paid, except those that were erased."""
+def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState, now_ms: int) -> list[CoveredOrder]:
+    """Return a joint payment's orders in the sequence in which they are paid, except those that were erased."""
+    covered = list(_iter_covered_orders(tx, payment_id, payment))
+    free_minor = payment.paid_minor - payment.refunded_minor - sum(row.share.receipt_minor for row in covered)
+    unpaid_minor = sum(max(0, row.share.claim_minor - row.share.receipt_minor) for row in covered)
+    if unpaid_minor <= max(0, free_minor):
+        return covered
+
+    def keep_advance(row: CoveredOrder) -> CoveredOrder:
+        """Money that has gone on to one seller cannot pay another, so its refund waits until the rest is paid."""
+        claim_minor = row.share.claim_minor + get_advance_minor(tx, row, now_ms)
+        return row._replace(share=row.share._replace(claim_minor=claim_minor))
+
+    return list(map(keep_advance, covered))
+
+
+def get_advance_minor(tx: Transaction, row: CoveredOrder, now_ms: int) -> int:
+    """Return how much of an order's refund the collector would pay with their own money.
+
+    Only this month's takings secure a refund: earlier statements are paid out whatever happens later.
+    """
+    order = row.order
+    account = CollectingAccount(get_party_member_id(order.seller), get_party_member_id(order.buyer), order.currency)
+    refund_minor = order.collected_minor - row.share.claim_minor
+    if refund_minor <= 0 or account.seller == account.collector:
+        return 0
+    takings_minor = tx.table(CollectingTable).sum_by_month(account, 0).get(to_month(now_ms), 0)
+    return max(0, refund_minor - max(0, takings_minor))
+
+
+def _iter_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState) -> Iterator[CoveredOrder]:
     rows = tx.table(CollectingTable).list_by_payment(payment_id)
     changes = _count_price_changes(payment)
     for row in rows:

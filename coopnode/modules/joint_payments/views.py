@@ -9,7 +9,12 @@ from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.collector import CoveredOrder, find_follow_up, iter_covered_orders
+from coopnode.modules.joint_payments.collector import (
+    CoveredOrder,
+    find_follow_up,
+    get_advance_minor,
+    list_covered_orders,
+)
 from coopnode.modules.joint_payments.rpc_schemas import CollectingAccountView, CoveredOrderView, JointPaymentView
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -17,7 +22,6 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.orders import descriptions, handlers, loading
 from coopnode.shop.orders.views import get_order_version
 from coopnode.shop.payments import providers, recording
@@ -61,7 +65,7 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
     """Return a joint payment with its orders. Raises NotFoundError."""
     payment = recording.load_sale(tx, context, payment_id)
     catalog = CatalogReader(tx, context)
-    covered = list(iter_covered_orders(tx, payment_id, payment))
+    covered = list_covered_orders(tx, payment_id, payment, context.env.now_ms())
     price = partial(PriceSchema.from_minor, currency=payment.currency)
     customers = (loading.load_guest_contact(tx, context, row.thread_id)[0] for row in covered)
     contacts = (", ".join(filter(None, (row.name, row.email, row.phone))) for row in customers)
@@ -90,18 +94,11 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
 
 
 def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[CoveredOrder]) -> Iterator[str]:
-    """Only this month's takings secure a refund: earlier statements are paid out whatever happens later."""
-    month = to_month(context.env.now_ms())
-    for _thread_id, order, share in covered:
-        account = CollectingAccount(get_party_member_id(order.seller), context.member_id, order.currency)
-        refund_minor = order.collected_minor - share.claim_minor
-        if refund_minor <= 0 or account.seller == account.collector:
-            continue
-        takings_minor = max(0, tx.table(CollectingTable).sum_by_month(account, 0).get(month, 0))
-        if refund_minor > takings_minor:
+    for row in covered:
+        if advance_minor := get_advance_minor(tx, row, context.env.now_ms()):
             yield _(
                 "You no longer hold {amount} of this refund. Either ask {name} to refund the buyer, or advance it at "
                 "your own risk until their next statement.",
-                amount=format_money(refund_minor - takings_minor, order.currency),
-                name=CatalogReader(tx, context).get_member_name(account.seller),
+                amount=format_money(advance_minor, row.order.currency),
+                name=CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller)),
             )

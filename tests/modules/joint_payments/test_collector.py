@@ -312,6 +312,19 @@ def test_buyer_whom_both_have_refunded_owes_the_seller(coop: CollectingCoop) -> 
     books = coop.ask_hledger("anna", "2027-12")
     assert (coop.get_debt("anna"), books["Assets:Co-op clearing account"]) == (0, 0)
     assert books["Assets:Accounts receivable"] == 1_190
+    assert coop.run("anna", schemas.ListJointPayments)["accounts"][0]["unpaid"]["minor"] == 1_190
+    report_cash(coop, cart.orders["anna"], 1_190)
+    assert coop.run("anna", schemas.ListJointPayments)["accounts"][0]["unpaid"]["minor"] == 0
+
+
+def test_money_that_has_reached_one_seller_does_not_pay_another(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 1_190)
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refund_due", "unpaid"], 1_190)
+    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (-1_190, 0)
 
 
 def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_the_next_payout(
