@@ -46,6 +46,8 @@ _BUILT_IN_FORMATS = {
 """ECMA-376 part 1, section 18.8.30, without grouping."""
 _FORMAT_TOKEN = re.compile(r'"([^"]*)"|\\(.)|\[\$([^]-]*)[^]]*\]|\[[^]]*\]|[_*].|(General|[0#?][0#?,.]*|;)|(.)', re.I)
 _UNNAMED_TABLE = re.compile(rb"<table:table(?=[\s>])(?![^<]*\stable:name\s*=)")
+_ENCRYPTED_XLSX = "EncryptedPackage\0".encode("utf-16-le")
+"""The stream that holds a password-protected XLSX file, in the same kind of container as an XLS file."""
 _ODF_TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 _ODF_VALUE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}value"
 
@@ -74,10 +76,18 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int, *unhidden:
     """Write each sheet of a workbook to a file in `directory`, using at most `remaining_bytes` in total."""
     from python_calamine import PasswordError, SheetVisibleEnum, load_workbook
 
+    # calamine trusts the extension. Without one it tries each format, but no longer reports a password.
+    link = directory / f"workbook.{_detect_extension(path)}"
     try:
-        workbook = load_workbook(path)
+        link.symlink_to(path.absolute())
+    except OSError:
+        return WorkerExitCode.DISK_FULL
+    try:
+        workbook = load_workbook(link)
     except PasswordError:
         return WorkerExitCode.PROTECTED
+    finally:
+        link.unlink()
     appearances = _read_appearances(path)
     if appearances.keys() - workbook.sheet_names == {""}:
         copy = _name_tables(path)
@@ -106,6 +116,18 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int, *unhidden:
             return WorkerExitCode.DISK_FULL
         partial_file.rename(directory / str(number))
     return WorkerExitCode.OK
+
+
+def _detect_extension(path: Path) -> str:
+    """Return the extension that a workbook should have, judging by its content."""
+    with path.open("rb") as file:
+        if file.read(2) != b"PK":
+            return "xlsx" if _ENCRYPTED_XLSX in file.read() else "xls"
+    with zipfile.ZipFile(path) as archive:
+        names = archive.namelist()
+    if "content.xml" in names:
+        return "ods"
+    return "xlsb" if "xl/workbook.bin" in names else "xlsx"
 
 
 def _name_tables(path: Path) -> io.BytesIO:

@@ -6,6 +6,7 @@ import gc
 import tempfile
 import zipfile
 from datetime import date
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -122,3 +123,10 @@ def test_archive_with_invalid_workbook_is_rejected(tmp_path: Path) -> None:
         file.write(EXAMPLES / "invoice.xml", "xl/workbook.xml")
     with pytest.raises(UnreadableFileError, match="Cannot read the spreadsheet"):
         read_listings(path)
+
+
+@pytest.mark.parametrize(("actual", "named"), list(permutations(("xls", "xlsx", "ods"), 2)))
+def test_workbook_with_wrong_extension_is_read(tmp_path: Path, actual: str, named: str) -> None:
+    path = tmp_path / f"farm.{named}"
+    path.write_bytes((Path(__file__).parents[2] / "workbooks" / f"farm.{actual}").read_bytes())
+    assert list(spreadsheets.open_sheet(path, lambda _: False).iter_body())
