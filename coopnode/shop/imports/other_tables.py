@@ -6,7 +6,7 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
-from itertools import takewhile
+from itertools import pairwise, takewhile
 
 from msgspec import Struct
 
@@ -28,6 +28,8 @@ class _Section(Struct, frozen=True):
     start: int
     headings: str = ""
     """What its first row has in the number columns, or "" if the table itself goes on."""
+    is_repeat: bool = False
+    """Its first row is a line of the table's own header."""
 
 
 class OtherTables:
@@ -51,8 +53,13 @@ class OtherTables:
         for row in rows:
             if not isinstance(row, models.ImportedListing) or (self._prices and "price_minor" not in row.listing):
                 may_have_header = True
-            if not may_have_header or type(row) is models.SkippedRow or not (section := self._find_other(row.row)):
+            if not may_have_header or type(row) is models.SkippedRow:
                 yield row
+                continue
+            section = self._find_section(row.row)
+            if not section.headings:
+                is_heading = section.is_repeat and section.start == row.row
+                yield models.SkippedRow(row.row, Message("a heading row"), row.line) if is_heading else row
                 continue
             cause = Message(
                 "another table seems to begin in {position} ({headings}); check it on the import page",
@@ -67,10 +74,10 @@ class OtherTables:
                 last_refused = row.row
                 yield models.OtherTableRow(row.row, cause, row.line, header_row=section.start)
 
-    def _find_other(self, number: int) -> _Section | None:
+    def _find_section(self, number: int) -> _Section:
         section = self._sections[bisect_right(self._sections, number, key=lambda section: section.start) - 1]
         is_same_sheet = section.start // models.TABLE_ROWS == number // models.TABLE_ROWS
-        return section if section.headings and is_same_sheet else None
+        return section if is_same_sheet else _Section(0)
 
     @cached_property
     def _sections(self) -> list[_Section]:
@@ -84,12 +91,29 @@ class OtherTables:
         for row in table.iter_body() if self._amounts else ():
             if any(_is_amount(_get_cell(row, index)) for index in self._amounts):
                 product = row
+            elif any(_get_cell(row, index) for index in self._amounts) and row.number in self._repeated_lines:
+                sections.append(_Section(row.number, is_repeat=True))
             elif self._repeats_header(row):
                 sections.append(_Section(row.number))
             elif product and above and (headings := self._read_headings(row, product, above)):
                 sections.append(_Section(row.number, "" if headings in accepted else headings))
             above = row
         return sections
+
+    @cached_property
+    def _repeated_lines(self) -> set[int]:
+        """The rows that repeat a header of two lines, even if only one of them was chosen as the header."""
+        table = self._table.source if isinstance(self._table, CorrectedTable) else self._table
+        rows = (row for row in table.iter_raw_rows() if isinstance(row, RawRow))
+        headers = []
+        numbers = set()
+        for upper, lower in pairwise(rows):
+            cells = upper.cells, lower.cells
+            if table.header_row in (lower.number, upper.number + table.parsed_header.height - 1):
+                headers.append(cells)
+            elif cells in headers:
+                numbers |= {upper.number, lower.number}
+        return numbers
 
     def _repeats_header(self, row: RawRow) -> bool:
         columns = self._table.columns

@@ -390,3 +390,22 @@ def test_products_with_one_sku_keep_their_identity(net: InMemoryCoop) -> None:
 def test_availability_is_found_by_its_values(tmp_path: Path) -> None:
     view = upload(tmp_path, b"Name,Price,X\nTea,2,InStock\nJam,3,https://schema.org/OutOfStock\n").correct({})
     assert list_offers(view) == ["Tea 2.00 EUR In stock", "Jam 3.00 EUR Sold out"]
+
+
+@pytest.mark.parametrize("header_row", ["1", "2", "1+2"])
+def test_repeated_header_of_two_lines_continues_the_table(tmp_path: Path, header_row: str) -> None:
+    header = "No,Name,Price\npos,,retail\n"
+    text = f"{header}1,Tea,2\n{header}2,Jam,3\n{header.replace('retail', 'trade')}3,Oil,4\n"
+    grid = upload(tmp_path, text.encode())
+    grid.correct({"header_row": header_row})
+    view = grid.correct({"column-1": "title", "column-2": "price"})
+    statuses = {row.number: row.outcomes[0].status for row in view.rows}
+    assert statuses.items() >= {3: "ready", 4: "skipped", 5: "skipped", 6: "ready"}.items()
+    assert view.findings.other_headers[-1] == 8
+
+
+def test_skipping_a_group_skips_copies_of_its_rows(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"Name,Price,Note\nTea,2,\n,3,a\nJam,4,\n,3,a\n")
+    (group,) = grid.correct({}).groups
+    view = grid.correct({"step": "skip", "cause": group.example.cause_key})
+    assert list_offers(view) == ["Tea 2.00 EUR", "Jam 4.00 EUR"]

@@ -194,8 +194,26 @@ def _parse_end(table: CorrectedTable, target: GridTarget, last_row: int) -> reci
 def _iter_row_numbers(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Iterator[int]:
     """Yield the rows that a form lists, or all that have its cause, which may be too many to list."""
     if cause := form.get("cause"):
-        return (outcome.number for outcome in target.check(table, Findings()) if outcome.cause_key == cause)
+        return _iter_group(table, target, cause)
     return map(parse_index, form.get("rows", "").split())
+
+
+def _iter_group(table: CorrectedTable, target: GridTarget, cause: str) -> Iterator[int]:
+    """Yield the rows with a cause, and their skipped copies, which would otherwise take their place."""
+    members = set()
+    skipped = set()
+    for outcome in target.check(table, Findings()):
+        if outcome.cause_key == cause:
+            members.add(outcome.number)
+            yield outcome.number
+        elif outcome.status == "skipped":
+            skipped.add(outcome.number)
+    originals = set()
+    for row in table.iter_body() if skipped else ():
+        if row.number in members:
+            originals.add(tuple(row.cells))
+        elif row.number in skipped and tuple(row.cells) in originals:
+            yield row.number
 
 
 def _parse_replacements(form: Mapping[str, str]) -> dict[str, str]:
