@@ -21,10 +21,11 @@ from coopnode.shop.imports.formats.importers import google_merchant
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
 from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, Findings, Proposal, RowOutcome, Setting
+from coopnode.shop.imports.marked_rows import find_marked_rows
 from coopnode.shop.imports.pipeline import ImportOptions
 from coopnode.shop.imports.review import FileReading, describe_offer
 from coopnode.shop.imports.rpc_schemas import ImportReport
-from coopnode.shop.imports.table_sources import TableRow, TableSource
+from coopnode.shop.imports.table_sources import STRUCK_STYLE, TableRow, TableSource
 
 _TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
 _FRACTIONS = Setting(
@@ -38,6 +39,8 @@ _FIELDS_BY_CAUSE = {"has no title": "title", "has no SKU": "sku"}
 _NO_PRICE = Message("no price in the file")
 _EMPTY_PRICE = Message("the price is empty; skip these rows if they are headings")
 _TINY_UNIT = Message("the price is for a single gram or milliliter; check the unit")
+_SHADED = Message("shaded differently from most products; skip these rows if they are not for sale")
+_STRUCK = Message("struck through in the file; skip these rows if they are not for sale")
 _OWN_FIELDS = Message(
     "With your own fields, each row of this export becomes a product. Skip rows that only group variants."
 )
@@ -149,6 +152,7 @@ class _OfferCheck:
         self._is_plain = is_plain
         self._price_columns = table.recipe.find_columns(*column_mapping.PRICE_FIELDS)
         self._possible_headings: list[str] = []
+        self._marks = find_marked_rows(table)
 
     def describe(self, row: models.ImportedListing) -> RowOutcome:
         listing = row.listing
@@ -166,6 +170,9 @@ class _OfferCheck:
         if is_tiny and "price_minor" in listing and recipe.settings.get(UNIT.name) != "g":
             column = "".join(recipe.find_columns("unit"))
             return RowOutcome(row.row, "doubtful", _TINY_UNIT, column, title, details, is_ambiguous=True)
+        if mark := self._marks.get(row.row):
+            cause = _STRUCK if mark == STRUCK_STYLE else _SHADED
+            return RowOutcome(row.row, "doubtful", cause, title=title, details=details, subgroup=mark)
         return RowOutcome(row.row, "ready", title=title, details=details)
 
     def ask(self) -> Iterator[Message]:

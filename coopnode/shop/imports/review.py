@@ -31,15 +31,7 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
 from coopnode.shop.imports.column_suggestions import propose_unattended
 from coopnode.shop.imports.grid.corrections import CorrectedTable
-from coopnode.shop.imports.grid.recipes import (
-    HIDDEN_PARTS,
-    FillFromColumn,
-    JoinColumns,
-    Recipe,
-    SkipRows,
-    describe_step,
-    save_recipe,
-)
+from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, MergeStep, Recipe, SkipRows, describe_step, save_recipe
 from coopnode.shop.imports.other_tables import OtherTables, ask_about_rest
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
@@ -218,7 +210,7 @@ class FileReading:
         """Complete the report, and return what the seller must confirm about the file."""
         context = self._context
         report = self._report
-        joined = {step.other for step in self._recipe.steps if isinstance(step, JoinColumns | FillFromColumn)}
+        joined = {step.other for step in self._recipe.steps if isinstance(step, MergeStep)}
         for name in [name for name in context.unread if name.casefold() in joined]:
             del context.unread[name]
         report.unread_columns = list(filter(None, context.unread))[:MAX_UNREAD_COLUMNS]

@@ -25,6 +25,7 @@ UNREAD = "\0"
 """Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
 MAX_HEADER_ROW = 30
 """How far to search for the header. A shop name, date or address may precede it."""
+STRUCK_STYLE = "1"
 _SAMPLE_ROWS = 200
 _MAX_FOOTER_ROW = 300
 AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
@@ -203,6 +204,13 @@ class TableSource(ABC):
     def select_hidden(self, parts: Collection[str]) -> TableSource:
         """Return the table with these kinds of hidden parts, and no others. Raises UnreadableFileError."""
         return self
+
+    def select_styles(self) -> TableSource | None:
+        """Return the table with a style in place of each value, or None if it has no styles.
+
+        A style is `STRUCK_STYLE`, or a number that stands for one background within a sheet.
+        """
+        return None
 
     def get_delimiter(self) -> str:
         """Return what separates the cells, or "" if this is no text file."""

@@ -409,3 +409,23 @@ def test_skipping_a_group_skips_copies_of_its_rows(tmp_path: Path) -> None:
     (group,) = grid.correct({}).groups
     view = grid.correct({"step": "skip", "cause": group.example.cause_key})
     assert list_offers(view) == ["Tea 2.00 EUR", "Jam 4.00 EUR"]
+
+
+def test_columns_are_added_up_once(tmp_path: Path) -> None:
+    rows = "Tea;2;60;40\nJam;2;;3\nOil;2;1,5;0,125\nRye;2;-2;5\nOat;2;;\nFig;2;4;many\nNut;2;1.200;1\n"
+    grid = upload(tmp_path, f"Name;Price;North;South\n{rows}".encode())
+    form = {"column-2": "quantity", "step": "add", "column": "2", "other-3": "1"}
+    grid.correct(form)
+    assert [group.numbers for group in grid.correct(form).groups] == [[7, 8]]
+    offers = list_offers(grid.correct({"step": "skip", "rows": "7", "setting-decimal": ","}))
+    assert [offer.partition("stock: ")[2] for offer in offers] == ["100", "3", "1.625", "3", "", "1201"]
+
+
+@pytest.mark.parametrize("extension", ["xlsx", "xls", "ods"])
+def test_marked_products_are_grouped_by_their_style(tmp_path: Path, extension: str) -> None:
+    # Rows 3 and 4 are gray, 6 is yellow, 8 is struck through and 9 is white. The second sheet is banded.
+    grid = upload(tmp_path, (Path(__file__).parent / "workbooks" / f"marked.{extension}").read_bytes())
+    groups = grid.correct({}).groups
+    assert [group.numbers for group in groups] == [[3, 4], [6], [8]]
+    assert "struck through" in str(groups[2].example.cause)
+    assert grid.correct({"step": "skip", "cause": groups[0].example.cause_key}).counts == {"ready": 12, "doubtful": 2}

@@ -26,6 +26,11 @@ DELIMITERS = {"comma": ",", "semicolon": ";", "tab": "\t", "bar": "|"}
 """By their names in the form."""
 MAX_TEXT_CHARS = 200
 _SAMPLE_ROWS = 1_000
+_MERGE_STEPS: dict[str, type[recipes.MergeStep]] = {
+    "join": recipes.JoinColumns,
+    "fill_from": recipes.FillFromColumn,
+    "add": recipes.AddColumns,
+}
 
 
 def change_shape(table: CorrectedTable, form: Mapping[str, str]) -> Recipe | None:
@@ -141,14 +146,15 @@ def _parse_column(table: CorrectedTable, form: Mapping[str, str]) -> str:
 
 def _parse_steps(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> list[Step]:
     """Return the form's step, or one for each other column that it selects, so that each can be undone."""
-    if form["step"] not in ("join", "fill_from"):
+    if form["step"] not in _MERGE_STEPS:
         return [_parse_step(table, target, form)]
     column = _parse_column(table, form)
     others = [other for index, other in enumerate(table.columns) if f"other-{index}" in form and other != column]
     if not others:
         raise InvalidInputError("Select at least one other column.")
-    step_type = recipes.JoinColumns if form["step"] == "join" else recipes.FillFromColumn
-    return [step_type(column, other) for other in others]
+    steps = (_MERGE_STEPS[form["step"]](column, other) for other in others)
+    # Adding a column again would count it twice.
+    return [step for step in steps if not (isinstance(step, recipes.AddColumns) and step in table.recipe.steps)]
 
 
 def _parse_step(table: CorrectedTable, target: GridTarget, form: Mapping[str, str]) -> Step:

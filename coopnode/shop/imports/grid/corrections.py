@@ -6,19 +6,23 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from functools import lru_cache
 from itertools import islice
 
 from msgspec import structs
 
+from coopnode.common.errors import ParseError
+from coopnode.common.money import detect_decimal_separator, parse_number
 from coopnode.shop.imports.encodings import CODE_PAGES
 from coopnode.shop.imports.grid.recipes import (
+    AddColumns,
     ColumnStep,
     EditCell,
     EndTable,
     FillDown,
     FillFromColumn,
-    JoinColumns,
+    MergeStep,
     Recipe,
     ReplaceCells,
     ReplaceText,
@@ -115,7 +119,7 @@ class CorrectedTable(TableSource):
         steps = self.recipe.steps
         header_row = self.header_row
         finder = _RowFinder(steps, self.source.columns)
-        changes = [_compile(step, self.source.columns) for step in steps]
+        changes = [_compile(step, self.source.columns, self.decimal_separator) for step in steps]
         for_all_rows = [index for index, step in enumerate(steps) if isinstance(step, ColumnStep)]
         ends: dict[int, int] = {}  # by sheet, so that tables side by side end together
         for row in rows:
@@ -184,7 +188,7 @@ def _pick(cells: list[str], indexes: _Indexes) -> _Values:
     return tuple([cells[index].strip() if index < len(cells) else "" for index in indexes])
 
 
-def _compile(step: Step, columns: Sequence[str]) -> Callable[[list[str]], None]:
+def _compile(step: Step, columns: Sequence[str], decimal: str | None) -> Callable[[list[str]], None]:
     """Return a function that changes the cells of one row after another in place."""
     if not isinstance(step, EditCell | ColumnStep):
         return lambda _: None
@@ -202,17 +206,37 @@ def _compile(step: Step, columns: Sequence[str]) -> Callable[[list[str]], None]:
             return
         elif isinstance(step, FillDown):
             above = cells[index] = cells[index].strip() or above
-        elif isinstance(step, FillFromColumn):
+        elif isinstance(step, MergeStep):
             own, other = _pick(cells, (index, columns.index(step.other)))
-            cells[index] = own or other
-        elif isinstance(step, JoinColumns):
-            cells[index] = ", ".join(filter(None, _pick(cells, (index, columns.index(step.other)))))[:MAX_CELL_CHARS]
+            cells[index] = _merge_cells(step, own, other, decimal)[:MAX_CELL_CHARS]
         elif isinstance(step, ReplaceCells):
             cells[index] = step.texts.get(cells[index].strip().casefold(), cells[index])
         else:
             cells[index] = _replace_text(cells[index].strip(), step)[:MAX_CELL_CHARS]
 
     return change
+
+
+def _merge_cells(step: MergeStep, own: str, other: str, decimal: str | None) -> str:
+    if isinstance(step, FillFromColumn) or not (own and other):
+        return own or other
+    return _add_numbers((own, other), decimal) if isinstance(step, AddColumns) else f"{own}, {other}"
+
+
+def _add_numbers(cells: _Values, decimal: str | None) -> str:
+    """Return the sum. If a cell is no number or has two readings, return "a + b", which readers refuse."""
+    total = Decimal()
+    for cell in cells:
+        try:
+            number = parse_number(cell.removeprefix("-"), decimal=decimal)
+        except ParseError:
+            return " + ".join(cells)
+        total += -number if cell.startswith("-") else number
+    whole, _, fraction = f"{total.normalize():f}".partition(".")
+    if len(fraction) == 3:  # It could be read as thousands.
+        fraction += "0"
+    separator = decimal or detect_decimal_separator(cells) or "."
+    return f"{whole}{separator}{fraction}" if fraction else whole
 
 
 def _replace_text(cell: str, step: ReplaceText) -> str:

@@ -102,6 +102,13 @@ class FillFromColumn(Struct, frozen=True, tag="fill_from"):
     other: str
 
 
+class AddColumns(Struct, frozen=True, tag="add"):
+    """Add the numbers in `other` to those in `column`, such as the stock of a second warehouse."""
+
+    column: str
+    other: str
+
+
 class KeepDuplicates(Struct, frozen=True, tag="keep"):
     """Accept rows that the target would refuse as repeating or conflicting with an earlier one."""
 
@@ -110,7 +117,8 @@ class SkipRepeats(Struct, frozen=True, tag="skip_repeats"):
     """Skip all rows that say the same as an earlier one, even if other duplicates are kept."""
 
 
-ColumnStep = ReplaceText | ReplaceCells | FillDown | FillFromColumn | JoinColumns
+MergeStep = AddColumns | FillFromColumn | JoinColumns
+ColumnStep = ReplaceText | ReplaceCells | FillDown | MergeStep
 Step = EditCell | SkipRows | EndTable | ContinueTable | ColumnStep | KeepDuplicates | SkipRepeats
 
 
@@ -217,6 +225,8 @@ def describe_step(step: Step) -> Message:
             return Message("Fill '{column}' from '{other}'", column=column, other=other)
         case JoinColumns(column, other):
             return Message("Join '{column}' and '{other}'", column=column, other=other)
+        case AddColumns(column, other):
+            return Message("Add up '{column}' and '{other}'", column=column, other=other)
         case KeepDuplicates():
             return Message("Keep both")
         case SkipRepeats():

@@ -36,6 +36,8 @@ class RowOutcome(Struct):
     """Its cell is valid, but may mean something else."""
     other_header: int = 0
     """The row where another table seems to begin, if this row is a part of that. The cause has its `headings`."""
+    subgroup: str = ""
+    """Separates rows with the same cause that may need different decisions."""
 
     @property
     def cause_key(self) -> str:
@@ -43,7 +45,7 @@ class RowOutcome(Struct):
         if self.cause is None or self.status == "skipped":
             return ""
         reason = self.cause.values.get("reason")
-        return f"{self.column}: {reason.id if isinstance(reason, Message) else self.cause.id}"
+        return f"{self.column}: {reason.id if isinstance(reason, Message) else self.cause.id}{self.subgroup}"
 
 
 class Setting(Struct, frozen=True):

@@ -21,7 +21,7 @@ from coopnode.shop.imports.grid.commands import (
 )
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.editor import Draft, GridEditor, propose_fields
-from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, FillFromColumn, JoinColumns, describe_step
+from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, MergeStep, describe_step
 from coopnode.shop.imports.grid.shapes import HEADER_CHOICES, StackedTable
 from coopnode.shop.imports.grid.targets import CODE_PAGE, Findings, GridTarget, RowOutcome, RowStatus
 from coopnode.shop.imports.models import TABLE_ROWS
@@ -116,7 +116,7 @@ class GridView:
     def list_joined(self, index: int) -> list[int]:
         """Return a column and those that were merged into it."""
         columns = self.table.columns
-        joins = (step for step in self.table.recipe.steps if isinstance(step, JoinColumns | FillFromColumn))
+        joins = (step for step in self.table.recipe.steps if isinstance(step, MergeStep))
         return [index, *(columns.index(step.other) for step in joins if step.column == columns[index])]
 
 

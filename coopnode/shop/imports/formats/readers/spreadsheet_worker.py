@@ -5,10 +5,11 @@ library aborts the process when memory runs out. The worker therefore runs as a 
 coopnode.
 
 Arguments: FILE DIRECTORY MEMORY_BYTES TEXT_BYTES [columns] [sheets], where the last two include those that are hidden.
-Each complete sheet becomes a file in DIRECTORY, named by its index, with one JSON line `[number, cells]` per non-empty
-row, and a `.json` file with its name and what it hides.
+Each complete sheet becomes a file in DIRECTORY, named by its index, with one JSON line `[number, cells, styles]` per
+non-empty row, and a `.json` file with its name and what it hides. If the sheet has any styles, `styles` has a number
+for each cell with a value, separated by commas: 0 if it is plain, 1 if it is struck through, or one for its fill color.
 
-calamine reads the values. It knows neither number formats nor hidden rows, so those are read separately.
+calamine reads the values. It knows neither formats nor hidden rows, so those are read separately.
 """
 
 from __future__ import annotations
@@ -50,6 +51,11 @@ _ENCRYPTED_XLSX = "EncryptedPackage\0".encode("utf-16-le")
 """The stream that holds a password-protected XLSX file, in the same kind of container as an XLS file."""
 _ODF_TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 _ODF_VALUE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}value"
+_ODF_STYLE = "{urn:oasis:names:tc:opendocument:xmlns:style:1.0}"
+_ODF_FILL = "{urn:oasis:names:tc:opendocument:xmlns:xsl-fo-compatible:1.0}background-color"
+_XLSX_WHITE = re.compile(r"rgb=(..)?FFFFFF|indexed=(1|9|65)|theme=0( tint=0(\.0)?)?", re.I)
+_STRUCK = "struck"
+_MAX_STYLED_COLUMNS = 256
 
 
 class WorkerExitCode(IntEnum):
@@ -70,6 +76,14 @@ class _Appearance:
     formats: dict[int, dict[int, str]] = field(default_factory=dict)
     """Row -> column -> number format."""
     comments: list[str] = field(default_factory=list)
+    styles: dict[int, dict[int, str]] = field(default_factory=dict)
+    """Row -> column -> `_STRUCK` or a fill color other than white."""
+    _distinct_styles: dict[tuple[tuple[int, str], ...], dict[int, str]] = field(default_factory=dict)
+
+    def set_styles(self, row: int, styles: dict[int, str]) -> None:
+        """Record a row's styles. Rows that look alike share them, to save memory."""
+        if styles:
+            self.styles[row] = self._distinct_styles.setdefault(tuple(styles.items()), styles)
 
 
 def extract_sheets(path: Path, directory: Path, remaining_bytes: int, *unhidden: str) -> WorkerExitCode:
@@ -103,6 +117,7 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int, *unhidden:
         if "columns" in unhidden:
             appearance.hidden_columns.clear()
         summary = {"name": metadata.name, "is_hidden": is_hidden, "hidden_rows": [], "hidden_columns": {}}
+        summary["has_styles"] = bool(appearance.styles)
         summary["comments"] = [text[:300] for text in appearance.comments[:MAX_COMMENTS]]
         try:
             with partial_file.open("wb") as file:
@@ -164,6 +179,7 @@ def _encode_rows(
     if sheet.start is None:
         return
     merged: dict[int, tuple[int, str]] = {}  # column -> (last row, text) of a cell that spans rows
+    style_numbers = {"": "0", _STRUCK: "1"}
     for row, values in enumerate(sheet.iter_rows()):  # it starts at the first row, but at the first used column
         if values.count("") == len(values):
             continue
@@ -179,7 +195,25 @@ def _encode_rows(
                 summary["hidden_columns"].setdefault(column, text[:40])
         if row in appearance.hidden_rows:
             summary["hidden_rows"].append(row + 1)
-        yield json.dumps([row + 1, cells], ensure_ascii=False).encode() + b"\n"
+        styles = _encode_styles(enumerate(values, sheet.start[1]), row, appearance, style_numbers)
+        yield json.dumps([row + 1, cells, styles], ensure_ascii=False).encode() + b"\n"
+
+
+def _encode_styles(
+    values: Iterator[tuple[int, object]], row: int, appearance: _Appearance, numbers: dict[str, str]
+) -> str:
+    """Return the style numbers of a row's visible cells, and add its new styles to `numbers`."""
+    if not appearance.styles:
+        return ""
+    styles = appearance.styles.get(row, {})
+    for style in styles.values():
+        if style not in numbers:
+            numbers[style] = str(len(numbers))
+    return ",".join(
+        "" if value == "" else numbers[styles.get(column, "")]
+        for column, value in values
+        if column not in appearance.hidden_columns
+    )
 
 
 def format_cell(value: object, number_format: str = "") -> str:
@@ -240,20 +274,62 @@ def _read_xls(path: Path) -> Iterator[tuple[str, _Appearance]]:
     book = xlrd.open_workbook(path, io.StringIO(), formatting_info=True, ignore_workbook_corruption=True)
     keys = (style.format_key for style in book.xf_list)
     codes = [book.format_map[key].format_str if key > 49 else _BUILT_IN_FORMATS.get(str(key)) for key in keys]
+    styles = {}
+    for index, style in enumerate(book.xf_list):
+        color = book.colour_map.get(style.background.pattern_colour_index)
+        if style.font_index < len(book.font_list) and book.font_list[style.font_index].struck_out:
+            styles[index] = _STRUCK
+        elif style.background.fill_pattern and color not in (None, (255, 255, 255)):
+            styles[index] = str(color)
     for sheet in book.sheets():
         rows, columns = ({n for n in infos if infos[n].hidden} for infos in (sheet.rowinfo_map, sheet.colinfo_map))
-        formats = {n: dict(enumerate(codes[cell.xf_index] or "" for cell in row)) for n, row in enumerate(sheet)}
-        yield sheet.name, _Appearance(rows, columns, formats, [note.text for note in sheet.cell_note_map.values()])
+        appearance = _Appearance(rows, columns, comments=[note.text for note in sheet.cell_note_map.values()])
+        for row, cells in enumerate(sheet):
+            indexes = [cell.xf_index for cell in cells]
+            appearance.formats[row] = dict(enumerate(codes[index] or "" for index in indexes))
+            appearance.set_styles(
+                row, {column: styles[index] for column, index in enumerate(indexes) if index in styles}
+            )
+        yield sheet.name, appearance
+
+
+def _read_xlsx_styles(archive: zipfile.ZipFile) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the number formats and the styles, both by the index that cells refer to."""
+    codes = dict(_BUILT_IN_FORMATS)
+    fills = {}
+    struck_fonts = set()
+    formats = {}
+    styles = {}
+    for tag, element in _iter_elements(archive, "xl/styles.xml"):
+        children = {str(index): child for index, child in enumerate(element)}
+        if tag == "numFmt":
+            codes[element.get("numFmtId", "")] = element.get("formatCode", "")
+        elif tag == "fills":
+            fills = {index: _read_xlsx_fill(fill) for index, fill in children.items()}
+        elif tag == "fonts":
+            struck_fonts = {index for index, font in children.items() if _is_struck(font)}
+        elif tag == "cellXfs":
+            for index, entry in children.items():
+                formats[index] = codes.get(entry.get("numFmtId", ""), "")
+                is_struck = entry.get("fontId") in struck_fonts
+                styles[index] = _STRUCK if is_struck else fills.get(entry.get("fillId", ""), "")
+    return formats, styles
+
+
+def _is_struck(font: ElementTree.Element) -> bool:
+    return any(strike.get("val") not in ("0", "false") for strike in font.iterfind("{*}strike"))
+
+
+def _read_xlsx_fill(fill: ElementTree.Element) -> str:
+    pattern = fill.find("{*}patternFill")
+    if pattern is None or (kind := pattern.get("patternType", "none")) == "none":
+        return ""
+    color = " ".join(f"{name}={value}" for part in pattern.iterfind("{*}fgColor") for name, value in part.items())
+    return "" if _XLSX_WHITE.fullmatch(color) else f"{kind} {color}"
 
 
 def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
-    codes = dict(_BUILT_IN_FORMATS)
-    styles = {}
-    for tag, element in _iter_elements(archive, "xl/styles.xml"):
-        if tag == "numFmt":
-            codes[element.get("numFmtId", "")] = element.get("formatCode", "")
-        elif tag == "cellXfs":
-            styles = {str(index): codes.get(style.get("numFmtId", "")) for index, style in enumerate(element)}
+    formats, styles = _read_xlsx_styles(archive)
     links = {
         link.get("Id"): link.get("Target", "") for _, link in _iter_elements(archive, "xl/_rels/workbook.xml.rels")
     }
@@ -267,13 +343,8 @@ def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
                 appearance.hidden_columns.update(range(int(element.attrib["min"]) - 1, int(element.attrib["max"])))
             elif tag == "row":
                 row = int(element.get("r", row + 2)) - 1
-                column = 0
                 appearance.hidden_rows.update([row] * is_hidden)
-                for cell in element:
-                    letters = cell.get("r", "").rstrip("0123456789")[::-1]
-                    column = sum(ord(letter) % 32 * 26**place for place, letter in enumerate(letters)) or column + 1
-                    if len(cell) and (code := styles.get(cell.get("s", "0"))):
-                        appearance.formats.setdefault(row, {})[column - 1] = code
+                _read_xlsx_cells(element, row, appearance, formats, styles)
                 element.clear()
         for _, link in _iter_elements(archive, f"xl/worksheets/_rels/{Path(target).name}.rels"):
             if link.get("Type", "").endswith("/comments"):
@@ -284,13 +355,74 @@ def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
         yield sheet.attrib["name"], appearance
 
 
+def _read_xlsx_cells(
+    cells: ElementTree.Element, row: int, appearance: _Appearance, formats: dict[str, str], styles: dict[str, str]
+) -> None:
+    column = 0
+    row_styles = {}
+    for cell in cells:
+        letters = cell.get("r", "").rstrip("0123456789")[::-1]
+        column = sum(ord(letter) % 32 * 26**place for place, letter in enumerate(letters)) or column + 1
+        if len(cell):
+            index = cell.get("s", "0")
+            if code := formats.get(index):
+                appearance.formats.setdefault(row, {})[column - 1] = code
+            if style := styles.get(index):
+                row_styles[column - 1] = style
+    appearance.set_styles(row, row_styles)
+
+
+class _OdsStyles:
+    """Follows the elements of an ODS file. A cell without a style has that of its row or column."""
+
+    def __init__(self, archive: zipfile.ZipFile) -> None:
+        self._by_name: dict[str | None, str] = {}
+        self._column_defaults: list[str | None] = []
+        for tag, element in _iter_elements(archive, "styles.xml"):
+            self.visit(tag, element)
+
+    def visit(self, tag: str, element: ElementTree.Element) -> None:
+        """Note what an element says about the cells after it."""
+        if tag == "style":
+            self._by_name[element.get(f"{_ODF_STYLE}name", "")] = self._read_style(element)
+        elif tag == "table-column":
+            count = min(int(element.get(f"{_ODF_TABLE}number-columns-repeated", 1)), _MAX_STYLED_COLUMNS)
+            self._column_defaults += [element.get(f"{_ODF_TABLE}default-cell-style-name")] * count
+        elif tag == "table":
+            self._column_defaults.clear()
+
+    def read_row(self, row: ElementTree.Element) -> dict[int, str]:
+        """Return the styles of the cells that have a value, by column."""
+        styles = {}
+        end = 0
+        for cell in row:
+            start = end
+            end += int(cell.get(f"{_ODF_TABLE}number-columns-repeated", 1))
+            name = cell.get(f"{_ODF_TABLE}style-name") or row.get(f"{_ODF_TABLE}default-cell-style-name")
+            for column in range(start, min(end, _MAX_STYLED_COLUMNS)) if len(cell) else ():
+                default = self._column_defaults[column] if column < len(self._column_defaults) else None
+                if style := self._by_name.get(name or default):
+                    styles[column] = style
+        return styles
+
+    def _read_style(self, style: ElementTree.Element) -> str:
+        properties = {name: value for part in style for name, value in part.items()}
+        if properties.get(f"{_ODF_STYLE}text-line-through-style", "none") != "none":
+            return _STRUCK
+        inherited = self._by_name.get(style.get(f"{_ODF_STYLE}parent-style-name"), "")
+        color = properties.get(_ODF_FILL, inherited).lower()
+        return "" if color in ("transparent", "#ffffff") else color
+
+
 def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
     appearance = _Appearance()
     formats = dict[int, str]()
     row = 0
     column = 0
     cell = 0
+    styles = _OdsStyles(archive)
     for tag, element in _iter_elements(archive, "content.xml"):
+        styles.visit(tag, element)
         count = int(element.get(f"{_ODF_TABLE}number-{'rows' if tag == 'table-row' else 'columns'}-repeated", 1))
         hidden_count = count * (element.get(f"{_ODF_TABLE}visibility", "visible") != "visible")
         if tag == "table-column":
@@ -305,6 +437,7 @@ def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
         elif tag == "table-row":
             appearance.hidden_rows.update(range(row, row + hidden_count))
             appearance.formats |= dict.fromkeys(range(row, row + count) if formats else (), formats)
+            appearance.set_styles(row, styles.read_row(element))
             formats = {}
             row = row + count
             cell = 0

@@ -50,6 +50,7 @@ class Sheet(msgspec.Struct):
     hidden_columns: dict[int, str]
     """The first value in each."""
     comments: list[str]
+    has_styles: bool
     header: TableHeader | None = None
 
 
@@ -71,6 +72,7 @@ class SpreadsheetTable(TableSource):
     extract: Callable[[frozenset[str]], _Extraction]
     """Extracts the workbook with these hidden parts, once. Doing so in advance would let them exceed the limits."""
     unhidden: frozenset[str]
+    reads_styles: bool = False
 
     @property
     def decimal_separator(self) -> str:
@@ -82,7 +84,7 @@ class SpreadsheetTable(TableSource):
         for index, header in self.used.items():
             positions = {column: position for position, column in enumerate(header.columns)}
             order = [positions.get(column, position) for position, column in enumerate(self.used[first].columns)]
-            for row, cells in _iter_rows(self.directory, index, self.sheets[index]):
+            for row, cells in _iter_rows(self.directory, index, self.sheets[index], reads_styles=self.reads_styles):
                 if index == first or row > header.row:
                     number = row if index == first else row + index * SHEET_ROWS
                     cells.extend([""] * (len(order) - len(cells)))
@@ -118,6 +120,9 @@ class SpreadsheetTable(TableSource):
         if "rows" in parts:
             sheets = [msgspec.structs.replace(sheet, hidden_rows=set()) for sheet in sheets]
         return replace(table, sheets=sheets)
+
+    def select_styles(self) -> TableSource | None:
+        return replace(self, reads_styles=True) if any(self.sheets[index].has_styles for index in self.used) else None
 
     def replace_header(self, header: TableHeader) -> TableSource:
         continued = self.used if header.row == self.header_row else {}
@@ -229,9 +234,11 @@ def _extract_sheets(path: Path, directory: Path, *unhidden: str) -> int:
     return WorkerExitCode.TOO_LARGE if code < 0 else code
 
 
-def _iter_rows(directory: Path, number: int, sheet: Sheet) -> Iterator[tuple[int, list[str]]]:
+def _iter_rows(
+    directory: Path, number: int, sheet: Sheet, *, reads_styles: bool = False
+) -> Iterator[tuple[int, list[str]]]:
     with (directory / str(number)).open("rb") as file:
         for line in file:
-            row, cells = json.loads(line)
+            row, cells, styles = json.loads(line)
             if row not in sheet.hidden_rows:
-                yield row, cells
+                yield row, styles.split(",") if reads_styles else cells
