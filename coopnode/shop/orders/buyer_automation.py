@@ -40,7 +40,7 @@ from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import is_taxed_at_residence
 from coopnode.shop.payments import methods as payment_methods
-from coopnode.shop.payments.status import iter_events
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 from coopnode.shop.shipping import delivery_days
 
 PRICE_LIMIT_DAYS = 30
@@ -417,9 +417,10 @@ def place_order(
     private = {} if authorization is None else json.loads(authorization.private)
     if "text" in private:
         body.setdefault("text", events.DETACHED_TEXT)
-    if method["kind"] == ShippingKind.PICKUP:
+    if method["kind"] == ShippingKind.PICKUP and not is_entered_by_seller(order):
         private.pop("shipping_address", None)
-    elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax
+    elif method["kind"] in (ShippingKind.PICKUP, ShippingKind.NONE) and "shipping_address" in private:
+        # Staff have entered it for the invoice, or it may decide the tax.
         private.setdefault("billing_address", private.pop("shipping_address"))
     if authorization is not None and extra_fields is not None:
         _remember_choices(mailbox.tx, authorization, order.quote, body)
