@@ -232,7 +232,8 @@ def _iter_warnings(
 
 
 def _iter_late_bookings(mailbox: MessageBox, order: OrderState) -> Iterator[Message]:
-    for event in iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND):
+    """Yield the notice for the latest payment only, since the earlier ones have had theirs."""
+    for event in list(iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND))[-1:]:
         if "paid_ms" in event.body:
             day = to_entered_date(event.body["paid_ms"], mailbox.context.config.zone)
             yield from filter(
