@@ -31,7 +31,7 @@ def group_buy() -> None:
 )
 @click.argument("member")
 @click.argument("products", nargs=-1, metavar="[SKU[=PIECES]]...")
-@click.option("--title", default="", help="Name of the group buy and, if it has one product, of a single piece.")
+@click.option("--title", default="", help="Name of the group buy and, if it splits one product, of a single piece.")
 @click.option("--text", default="", help="Description.")
 @click.option(
     "--pieces-per-unit", default=1, show_default=True, help="Pieces per unit of sale, unless given as SKU=PIECES."
@@ -57,10 +57,12 @@ def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], 
     """
     terms = {name: options.pop(name) for name in schemas.GroupBuyProductDraft.__struct_fields__[2:]}
     terms |= {name: parse_quantity_input(text) for name, text in terms.items() if name.endswith("_pieces")}
-    terms["title"] = options["title"] if len(products) == 1 else ""
+    items = list(map(_split_item, products))
+    splits_one_product = len(items) == 1 and (items[0][1] or terms["pieces_per_unit"]) != 1
+    terms["title"] = options["title"] if splits_one_product else ""
     drafts = [
         schemas.GroupBuyProductDraft(sku, **terms | ({} if pieces is None else {"pieces_per_unit": pieces}))
-        for sku, pieces in map(_split_item, products)
+        for sku, pieces in items
     ]
     request = schemas.CreateGroupBuy(member, tuple(drafts), **options)
     result = state.execute(request)
