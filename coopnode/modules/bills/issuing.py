@@ -184,7 +184,9 @@ def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fi
         ),
         taxes=(models.TaxBreakdown(tax, net, record.tax_minor, reason, exemption.code if exemption else ""),),
         itemized_taxes=tuple(
-            models.ItemizedTax(part.place, part.name, Decimal(part.percent), net, part.tax_minor) for part in parts
+            models.ItemizedTax(part.place, part.name, Decimal(part.percent), net, part.tax_minor)
+            for part in parts
+            if part.name
         ),
         totals=replace(totals, rounding_minor=record.amount_minor - gross, payable_minor=record.amount_minor),
         period_ms=(int(first.timestamp()) * 1_000, int(last.timestamp()) * 1_000),

@@ -7,7 +7,7 @@ need no case for a cancellation, a backdated payment or a closed period.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date, tzinfo
 from typing import NamedTuple
 
@@ -27,6 +27,8 @@ from coopnode.shop.ledger.periods import get_month
 
 TAXED_ON_PAYMENT = frozenset({*EU_COUNTRIES, "AU", "CA", "CH", "GB", "IM", "LI", "MC", "NZ", "SG", "XI", "ZA"})
 """Where an advance is known to bear tax, as under Directive 2006/112/EC, Article 65. Not so in the US or Norway."""
+RateNamer = Callable[[list[LedgerEntry]], Iterable[LedgerEntry]]
+"""Gives an order's charges the taxes under which its documents are booked."""
 DEFERRAL = "deferral"
 _END_OF_DAY = 2**53
 """Sorts an adjustment after the entries that cause it."""
@@ -46,7 +48,13 @@ class AdvanceRules(NamedTuple):
 
 
 def iter_advances(
-    order: OrderState, booked: Sequence[LedgerEntry], base: LedgerEntry, open_day: date, rules: AdvanceRules
+    order: OrderState,
+    booked: Sequence[LedgerEntry],
+    base: LedgerEntry,
+    open_day: date,
+    rules: AdvanceRules,
+    *,
+    name_rates: RateNamer,
 ) -> Iterator[LedgerEntry]:
     """Yield the changes, from month to month, in what is paid but not yet supplied.
 
@@ -61,7 +69,7 @@ def iter_advances(
         target = []
         if (paid_minor := -_get_debt_minor(until)) > 0:
             agreed = _list_agreed(order, sum(day <= last_day for day in event_days), base)
-            charges = (*agreed, *(-entry for entry in until))
+            charges = (*name_rates(agreed), *(-entry for entry in until))
             unsupplied = _sum_by_tax(_as_advance(entry, rules) for entry in charges)
             target = _take(unsupplied, paid_minor)
         day = max((entry.day for entry in until if get_month(entry.day) == get_month(last_day)), default=last_day)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from datetime import date
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.shop.ledger import hooks, taxes
 from coopnode.shop.ledger.accounts import Account
@@ -46,6 +48,7 @@ class ShopBooks:
         self._catalog = CatalogReader(tx, context)
         self._write_offs = write_offs.load_write_offs(tx)
         self._settings = load_invoice_settings(tx)
+        self._tax_table = SellerTerms(tx, context, context.member_id).tax_table
         self.read_ms = context.env.now_ms()
         self.country = get_issuer(tx, context, self._settings).country
         self._advance_rules = adjustments.AdvanceRules.from_setting(
@@ -61,7 +64,7 @@ class ShopBooks:
         self.event_counts: dict[bytes, int] = {}
         """Of the orders that have nothing to book after the last day."""
         of_orders = list(self._iter_order_entries())
-        others = taxes.name_taxes(self._iter_other_entries(), (*self.closed.entries, *of_orders))
+        others = taxes.name_taxes(self._iter_other_entries(), self._tax_table, self.closed.entries, of_orders)
         self.derived = of_orders + self._book(others)
         """The entries that are not stored, also those after the last day."""
         entries = (entry for entry in (*self.closed.entries, *self.derived) if entry.day <= last_day)
@@ -124,11 +127,12 @@ class ShopBooks:
             invoiced = list(order_entries.iter_entries(self._tx, order, base, taxed, self._zone))
         else:
             invoiced = delivered
-        entries = self._book(invoiced)
+        name_rates = partial(self._name_bare_rates, order, closed)
+        entries = self._book(name_rates(invoiced))
         if base.is_purchase:
             entries += self._book(self._iter_accrued_purchases(order, base, closed))
         else:
-            entries += self._iter_adjustments(row, order, base, closed + entries)
+            entries += self._iter_adjustments(row, order, base, closed + entries, name_rates)
         if closed or invoiced is not delivered:
             entries += adjustments.iter_deferrals(invoiced, delivered, closed, self.closed.open_day)
         is_complete = all(entry.day <= self._last_day for entry in entries)
@@ -141,6 +145,18 @@ class ShopBooks:
         ):
             self.event_counts[row.thread_id] = _count_events(row)
         return entries
+
+    def _name_bare_rates(
+        self, order: OrderState, closed: list[LedgerEntry], entries: list[LedgerEntry]
+    ) -> Iterator[LedgerEntry]:
+        """Name the taxes of documents that state only a rate, unless it may be another state's or was closed so."""
+        is_at_home = (order.request or {}).get("region", "") in ("", self._tax_table.origin.region)
+        can_name = is_at_home and all(entry.named_taxes for entry in closed if entry.tax_minor)
+        for entry in entries:
+            if can_name and not entry.named_taxes:
+                yield from taxes.name_taxes([entry], self._tax_table, closed, ())
+            else:
+                yield entry
 
     def _iter_accrued_purchases(
         self, order: OrderState, base: LedgerEntry, closed: list[LedgerEntry]
@@ -159,12 +175,19 @@ class ShopBooks:
         yield from (entry - entry for entry in closed if entry.type == ACCRUAL)  # undoes what is no longer missing
 
     def _iter_adjustments(
-        self, row: OrderRow, order: OrderState, base: LedgerEntry, entries: list[LedgerEntry]
+        self,
+        row: OrderRow,
+        order: OrderState,
+        base: LedgerEntry,
+        entries: list[LedgerEntry],
+        name_rates: adjustments.RateNamer,
     ) -> Iterator[LedgerEntry]:
         open_day = self.closed.open_day
         booked = [entry for entry in entries if entry.currency == order.currency]
         at_home = replace(base, country=self.country)
-        yield from adjustments.iter_advances(order, booked, at_home, open_day, self._advance_rules)
+        yield from adjustments.iter_advances(
+            order, booked, at_home, open_day, self._advance_rules, name_rates=name_rates
+        )
         if write_off := self._write_offs.get(row.thread_id):
             yield from adjustments.iter_write_offs(booked, self.closed.get_booking_day(*write_off))
         elif closed_at := status.find_closed_debt(order):

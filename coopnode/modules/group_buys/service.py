@@ -85,6 +85,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests.limits import load_limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.settings import load_taxing_terms
 from coopnode.shop.orders import buyer_automation, customer_accounts, customers, sending
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.buyer_automation import PriceLimit
@@ -93,6 +94,7 @@ from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
 from coopnode.shop.orders.seller_automation import reject_order
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tax_exemptions import name_bare_rates
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.status import iter_events
 from coopnode.shop.taxes.decision import TAX_FIELDS
@@ -372,6 +374,7 @@ def _divide(
             body = _build_share_quote(mailbox.context, group_buy, total, parts, pieces)
             if not (share.order.request or {}).get("named_taxes"):
                 body["lines"] = [omit_fields(line, "taxes") for line in body["lines"]]
+            body["lines"] = name_bare_rates(load_taxing_terms(mailbox.tx, mailbox.context), share.order, body["lines"])
             if purchase is not None:
                 body |= {"fee_bp": (purchase.quote or {}).get("fee_bp", 0), "fee_payer": group_buy.seller}
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:

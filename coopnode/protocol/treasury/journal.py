@@ -179,6 +179,8 @@ class JournalClosing(Struct, frozen=True):
     month: int
     last_keys: Mapping[bytes, bytes]
     """The greatest key of each treasurer's records that it includes."""
+    names_taxes: bool = False
+    """Whether its books have a single tax under its name, such as GST, instead of its rate."""
 
     def covers(self, treasurer_id: bytes, key: bytes) -> bool:
         """Return whether a record was known when the books were closed."""
@@ -344,7 +346,9 @@ def _iter_closings(rows: Iterable[tuple[bytes, bytes, Mapping[str, Any]]]) -> It
     for treasurer_id, key, value in rows:
         if closed_month < value["month"] < to_month(value["at_ms"]):
             closed_month = value["month"]
-            yield JournalClosing(closed_month, dict(value["seen"]) | {treasurer_id: key})
+            yield JournalClosing(
+                closed_month, dict(value["seen"]) | {treasurer_id: key}, value.get("named_taxes") is True
+            )
 
 
 def sum_paid_fees(entries: Iterable[JournalEntry], currency: str, first: int, last: int) -> Counter[bytes]:

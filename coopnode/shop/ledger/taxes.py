@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
+from decimal import Decimal
 from fractions import Fraction
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from coopnode.common.money import format_tax_rate
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry, add_up
 from coopnode.shop.ledger.periods import ONE_DAY, get_month
 from coopnode.shop.ledger.postings import is_deductible, sum_postings
 
+if TYPE_CHECKING:
+    from coopnode.shop.taxes.table import TaxTable
+
 _GST_PERCENT = 5
 _PROVINCIAL_TAXES = {"CA-BC": ("PST", 7), "CA-MB": ("RST", 7), "CA-SK": ("PST", 6)}
 """The name and percentage of each retail sales tax that is charged beside Canada's GST."""
+_HST_PERCENTS = ("13", "14", "15")
+_HST_PROVINCES = ("CA-NB", "CA-NL", "CA-NS", "CA-ON", "CA-PE")
 
 
 def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerEntry]:
@@ -46,7 +56,14 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
 
 
 def split_tax(place: str, percent: str, tax_minor: int) -> tuple[BookedTax, ...]:
-    """Return the GST and the province's tax, which have separate returns, if a rate is their sum; else nothing."""
+    """Return the taxes that a rate stands for by law in a state or province, if that is certain; else nothing."""
+    country, _, region = place.partition("-")
+    if country == "US" and tax_minor and re.fullmatch("[A-Z]{2}", region):
+        return (BookedTax(place, "", percent, tax_minor),)
+    if country == "CA" and percent == str(_GST_PERCENT):
+        return (BookedTax(country, "GST", percent, tax_minor),)
+    if place in _HST_PROVINCES and percent in _HST_PERCENTS:
+        return (BookedTax(place, "HST", percent, tax_minor),)
     name, provincial_percent = _PROVINCIAL_TAXES.get(place, ("", 0))
     if not name or percent != str(_GST_PERCENT + provincial_percent):
         return ()
@@ -56,23 +73,44 @@ def split_tax(place: str, percent: str, tax_minor: int) -> tuple[BookedTax, ...]
 
 
 def split_combined_tax(bill: LedgerEntry, region: str) -> LedgerEntry:
-    """Apply `split_tax` to the entry of a fee or commission, given the buyer's region."""
+    """Apply `split_tax` to the entry of a fee, commission or rebate, given the buyer's region."""
     return replace(bill, named_taxes=split_tax(f"{bill.country}-{region}", bill.tax_percent, bill.tax_minor))
 
 
-def name_taxes(bills: Iterable[LedgerEntry], others: Iterable[LedgerEntry]) -> Iterator[LedgerEntry]:
-    """Give a bill's bare rate the name that other entries have for it, if they agree, so that they share an account."""
+def name_taxes(
+    bills: Iterable[LedgerEntry], table: TaxTable, closed: Sequence[LedgerEntry], others: Iterable[LedgerEntry]
+) -> Iterator[LedgerEntry]:
+    """Book a bill's single rate as it was closed, as the shop's table explains it, or as all other entries name it."""
+    closed_taxes = {entry.id: entry.named_taxes for entry in closed if entry.tax_minor}
     names = defaultdict(set)
-    for entry in others:
+    for entry in (*closed, *others):
         for tax in entry.named_taxes if entry.country != "US" else ():  # There, many taxes have the same rate.
-            names[entry.country, tax.percent].add((tax.place, tax.name))
+            names[entry.country, tax.percent].add(replace(tax, tax_minor=0))
     for bill in bills:
         matches = names[bill.country, bill.tax_percent]
-        if bill.tax_minor and not bill.named_taxes and len(matches) == 1:
-            ((place, name),) = matches
-            yield replace(bill, named_taxes=(BookedTax(place, name, bill.tax_percent, bill.tax_minor),))
-        else:
+        if not (bill.tax_minor and bill.tax_percent) or len(bill.named_taxes) > 1:
             yield bill
+        elif bill.id in closed_taxes:
+            yield _divide_tax(bill, closed_taxes[bill.id])
+        elif own := _list_own_taxes(bill, table):
+            yield _divide_tax(bill, own)
+        else:
+            yield _divide_tax(bill, list(matches)) if len(matches) == 1 else bill
+
+
+def _list_own_taxes(bill: LedgerEntry, table: TaxTable) -> list[BookedTax]:
+    if bill.place not in (table.origin.country, f"{table.origin.country}-{table.origin.region}"):
+        return []
+    rates = table.explain_rate(encode_decimal(Decimal(bill.tax_percent) * 100))
+    return [BookedTax(rate.place, rate.name, format_tax_rate(rate.tax_bp), 0) for rate in rates if rate.tax_bp]
+
+
+def _divide_tax(bill: LedgerEntry, taxes: Sequence[BookedTax]) -> LedgerEntry:
+    """Divide a bill's tax by the rates of *taxes*. The last takes what rounding leaves."""
+    total = sum(Fraction(tax.percent) for tax in taxes)
+    parts = [replace(tax, tax_minor=round(bill.tax_minor * Fraction(tax.percent) / total)) for tax in taxes[:-1]]
+    rest_minor = bill.tax_minor - sum(part.tax_minor for part in parts)
+    return replace(bill, named_taxes=(*parts, *(replace(tax, tax_minor=rest_minor) for tax in taxes[-1:])))
 
 
 def iter_tax_settlements(entries: Sequence[LedgerEntry]) -> Iterator[LedgerEntry]:

@@ -233,6 +233,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if is_pickup_route(order) or is_group_buy_share(order):  # never at the price of a listing with the same SKU
         sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
+        draft = replace(draft, lines=tuple(tax_exemptions.name_bare_rates(terms, order, draft.lines)))
     else:
         draft = pricing.price_request(
             tx,

@@ -5,7 +5,7 @@ seller must verify the buyer's VAT ID before accepting. See protocol/spec/orders
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from coopnode.common.inputs import FOREVER_MS
@@ -28,6 +28,7 @@ from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line
 from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, VatOptions, decide_tax, follows_eu_rules
 from coopnode.shop.taxes.models import TaxExemption, format_place
+from coopnode.shop.taxes.table import build_tax_fields
 
 SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 """Request fields that mark an order shared by several buyers."""
@@ -120,6 +121,12 @@ def is_readable_by_buyer(order: OrderState, lines: Iterable[QuoteLine], methods:
     ):
         return True
     return not needs_named_taxes(lines, has_shipping_fee=any(method["kind"] == ShippingKind.SHIP for method in methods))
+
+
+def name_bare_rates(terms: SellerTerms, order: OrderState, lines: Sequence[QuoteLine]) -> list[QuoteLine]:
+    """Name the taxes of lines whose rate was entered instead of decided, if the buyer's node can follow."""
+    named = [build_tax_fields(terms.tax_table.explain_rate(line.get("tax_bp", 0))) | line for line in lines]
+    return named if is_readable_by_buyer(order, named, ()) else list(lines)
 
 
 def _mark_unshipped(line: QuoteLine) -> QuoteLine:

@@ -185,6 +185,18 @@ class TaxTable:
         """Return the sum of the rates on ordinary goods at the seller's place, if the table tells it."""
         return (self.find_tax_fields({}, self.origin.to_destination()) or {}).get("tax_bp")
 
+    def explain_rate(self, tax_bp: int | str) -> list[DestinationRate]:
+        """Return the taxes at the seller's place that an entered rate stands for: all, or the first alone, as GST is.
+
+        The result is empty if they do not give that rate. Like the rate, they apply to shipping too.
+        """
+        if not tax_bp or self.origin.country in EU_COUNTRIES:
+            return []
+        general = self.select_rates(self.list_matching(self.origin.to_destination()), [""])
+        rates = [replace(rate, exempts_shipping=False) for rate in general]
+        first_alone = rates[:1] + [replace(rate, tax_bp=0) for rate in rates[1:]]
+        return next((rows for rows in (rates, first_alone) if build_tax_fields(rows).get("tax_bp") == tax_bp), [])
+
 
 def build_tax_fields(rates: Sequence[DestinationRate]) -> QuoteLine:
     """Return a line's fields for the rows that apply to it, which are empty if none does."""

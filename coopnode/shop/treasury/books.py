@@ -135,7 +135,12 @@ class CoopBooks(JournalBooks):
         last_keys = dict(sorted(self.journal.keys.values()))
         return [
             *({"kind": journal.ACCRUAL, **asdict(accrual)} for accrual in accruals if accrual.month <= month),
-            {"kind": journal.CLOSING, "month": month, "seen": [list(row) for row in last_keys.items()]},
+            {
+                "kind": journal.CLOSING,
+                "month": month,
+                "seen": [list(row) for row in last_keys.items()],
+                "named_taxes": True,
+            },
         ]
 
     def iter_member_entries(self, closed: Iterable[LedgerEntry] = ()) -> Iterator[LedgerEntry]:

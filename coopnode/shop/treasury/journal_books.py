@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date
 from fractions import Fraction
 from functools import cached_property
+from itertools import takewhile
 from typing import Any
 
 from msgspec.structs import replace
@@ -57,7 +58,14 @@ class JournalBooks:
     @cached_property
     def recorded(self) -> list[LedgerEntry]:
         """The entries of payments and invoices, on the days on which they are booked."""
-        return [self._apply_closings(*row) for row in self._iter_recorded()]
+        entries = (self._apply_closings(*row) for row in self._iter_recorded())
+        # Periods that were closed before single taxes had names keep their accounts.
+        unnamed = takewhile(lambda closing: not closing.names_taxes, self.journal.closings)
+        last_day = max((get_month_end(closing.month) for closing in unnamed), default=date.min)
+        return [
+            replace(entry, named_taxes=()) if entry.day <= last_day and len(entry.named_taxes) == 1 else entry
+            for entry in entries
+        ]
 
     def get_payment(self, entry_id: bytes) -> LedgerEntry:
         """Return a journal entry, or its reversal, as it is booked."""
@@ -264,7 +272,7 @@ def _add_rate(entry: LedgerEntry, rebate: JournalEntry) -> LedgerEntry:
     percent = round(Fraction(100 * rebate.tax_minor, net_minor))
     if not percent or round(Fraction(100 * rebate.amount_minor, 100 + percent)) != net_minor:
         return entry
-    return replace(entry, tax_category=TaxCategory.STANDARD.value, tax_percent=str(percent))
+    return split_combined_tax(replace(entry, tax_category=TaxCategory.STANDARD.value, tax_percent=str(percent)), "")
 
 
 def _get_day(payment: JournalEntry) -> date:

@@ -10,6 +10,7 @@ from typing import Any
 from xml.etree import ElementTree
 from zipfile import ZipFile
 
+import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -18,7 +19,7 @@ from coopnode.modules.bills import service
 from coopnode.modules.bills.rpc_schemas import IssueBill, SetCoopDetails
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.modules.books.operations import export_books
-from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.ownership.rpc_schemas import DivideRebate
 from coopnode.modules.storefronts.rpc_schemas import MarkCommissionsPaid
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -26,6 +27,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.emails import decode_email
 from coopnode.shop.invoices.emails import iter_attachments
+from coopnode.shop.treasury.journal_books import JournalBooks
+from coopnode.shop.treasury.reports import load_journal
 from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry, SetTreasuryAccount
 from tests.modules.bills.billing_coop import COOP_IBAN, MONTH, PARTY, download, get_bill, issue, open_coop, pay, sell
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
@@ -230,3 +233,17 @@ def test_american_coop_invoices_with_and_without_an_account(env: OrderEnvironmen
     bill = get_bill(env, "cara")
     pay(env, "cara", bill["total"]["minor"], bill["reference"].replace("-", ""), "XXXX3456")
     assert get_bill(env, "cara")["outstanding"]["minor"] == 0
+
+
+def test_coop_books_a_fee_as_gst_unless_it_was_closed_without_names(env: OrderEnvironment) -> None:
+    canada = PARTY | {"country": "CA", "postcode": "V6B 1A1", "vat_id": ""}
+    env.post.execute("cara", rpc(SetCoopDetails), **canada, tax_number="123456782RT0001")
+    sell(env)
+    env.net.clock.tick(40 * 24 * 60)
+    issue(env, "cara", tax="5", **canada)
+    env.post.execute("cara", rpc(CloseBooks), period=MONTH, coop=True, incomplete=True)
+    context = env.net["cara"].context
+    journal = context.write(load_journal, context)
+    earlier = msgspec.structs.replace(journal.closings[0], names_taxes=False)
+    journals = journal, msgspec.structs.replace(journal, closings=(earlier,))
+    assert [JournalBooks(records, bytes.hex).recorded[0].taxes[0].name for records in journals] == ["GST", ""]

@@ -132,3 +132,21 @@ def test_zero_rated_sales_are_not_exempt(env: OrderEnvironment) -> None:
     env.send_event("anna", buy(env, "loaf", "GB BA11AA")["id"], "invoice")
     ((*_, taxable, zero_rated, exempt, tax),) = report(env, "jurisdictions", get_day(env, 0)[:4])
     assert (taxable, zero_rated, exempt, tax) == (0, 1_300, 0, 0)
+
+
+def test_address_entered_for_a_pickup_is_billed(columbia: OrderEnvironment) -> None:
+    address = {"street": "2 Elm", "postcode": "V8W1A1", "city": "Victoria", "region": "BC", "country": "CA"}
+    customer = {"name": "Reseller", "phone": "250 555 0100", "shipping_address": address}
+    order = run(columbia, CreateOrder, items=[{"sku": "drill", "quantity": 5}], customer=customer, is_handed_over=True)
+    columbia.send_event("anna", order["id"], "invoice")
+    assert order["customer"]["billing_address"]["street"] == "2 Elm"
+    assert b"Reseller" in run(columbia, ExportBooks, period=get_day(columbia, 0)[:4])["content"]
+
+
+def test_invoice_with_a_bare_rate_is_booked_under_its_tax(env: OrderEnvironment) -> None:
+    order = buy(env, "seat", "CA V8W 1A1", "pick-up")["id"]
+    run(env, SetInvoiceSettings, country="CA", postcode="V6B 1A1", tax_number="123456782RT0001")
+    env.send_event("anna", order, "confirm_payment")
+    env.send_event("anna", order, "invoice")
+    run(env, SetTaxRate, destination="CA", percent="5", name="GST")
+    assert report(env, "jurisdictions", get_day(env, 0)[:4]) == [("CA", "GST", 10_000, 0, 500)]

@@ -24,8 +24,10 @@ from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury.sales_reports import MAX_MONTH
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.rpc_schemas import CloseOrder, GetOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment, create_environment
@@ -457,3 +459,19 @@ def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path) -> None
     for document, row in (("order", "1002,,Bergkäse,1,2.5,kg,45.00,EUR"), ("distribution", "bert,2.7,2.4,kg")):
         bert.invoke("group-buy", "export", "far", document, str(file))
         assert row in file.read_text()
+
+
+@pytest.mark.parametrize(("tax_bp", "taxes"), [(500, {"GST": 600}), (1_200, {"GST": 600, "PST": 840})])
+def test_share_names_the_organizers_taxes(env: GroupBuyEnvironment, tax_bp: int, taxes: dict[str, int]) -> None:
+    env.execute("bert", rpc(SetInvoiceSettings), country="CA", postcode="V6B 1A1", tax_number="")
+    env.execute("bert", rpc(SetTaxRate), destination="CA", percent="5", name="GST")
+    env.execute("bert", rpc(SetTaxRate), destination="CA-BC", percent="7", name="PST", priority=2)
+    import_list(env, oats=NET | {"title": "Oats", "price_minor": 2_000, "tax_bp": tax_bp})
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="far foods", products=[])
+    act(env, schemas.JoinGroupBuy, "cora", pieces={"oats": 6})
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.SendPurchaseOrder, by_hand=True)
+    act(env, schemas.ReceiveDelivery)
+    share = env.get_share_order("cora", "")
+    assert share["status"] == "accepted"
+    assert {tax["name"]: tax["tax"]["minor"] for tax in share["taxes"]} == taxes
