@@ -36,13 +36,15 @@ class CollectingBalances:
         # Earlier amounts are on the statements of the co-op that this one succeeds.
         by_month = self._table.sum_by_month(account, genesis.time_ms if genesis.predecessors else 0)
         last_month = self._last_settled_months.get((account.seller, account.currency), 0) if by_month else 0
-        billed_minor = sum(minor for month, minor in by_month.items() if month <= last_month)
-        recent_minor = sum(by_month.values()) - billed_minor
-        if not billed_minor:
+        billed = [minor for month, minor in by_month.items() if month <= last_month]
+        recent_minor = sum(by_month.values()) - sum(billed)
+        if not any(billed):
             return recent_minor
-        open_minor = self._get_open_minor(account, AccountingPeriod(0, last_month), billed_minor)
-        # A statement nets many things, so whatever is left of it may be this money.
-        lowest_minor, highest_minor = sorted((0, billed_minor))
+        open_minor = self._get_open_minor(account, AccountingPeriod(0, last_month), sum(billed))
+        # A statement nets many things, so whatever is left of it may be this money. Months are settled one by one,
+        # so the seller may have paid for one month's refunds and still lack another's takings.
+        lowest_minor = sum(minor for minor in billed if minor < 0)
+        highest_minor = sum(minor for minor in billed if minor > 0)
         return recent_minor + max(lowest_minor, min(open_minor, highest_minor))
 
     def _get_open_minor(self, account: CollectingAccount, period: AccountingPeriod, billed_minor: int) -> int:

@@ -346,6 +346,31 @@ def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_th
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-02")["withheld"]["minor"] == 1_190
 
 
+def test_repaid_refund_does_not_hide_takings_that_never_arrived(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="23.80")
+    publish_all_accounts(coop.env.post)
+    assert coop.get_debt("anna") == 0
+    paid = coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")["amount"]["minor"]
+    assert coop.get_debt("anna") == -paid > 2_000
+
+
+def test_seller_who_cancels_and_goes_offline_is_not_paid(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    publish_all_accounts(coop.env.post)
+    coop.env.net.offline.add("anna")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    publish_all_accounts(coop.env.post)
+    coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
+    with pytest.raises(InvalidInputError, match="still awaits"):
+        coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
+
+
 def test_set_off_does_not_free_the_limit_of_a_collector_who_has_paid_nothing(coop: CollectingCoop) -> None:
     set_policy(coop.env.net, "central_billing", "yes")
     coop.import_transfer(coop.check_out(cara=1, bert=1), 2_380)
