@@ -46,7 +46,7 @@ MODULE = Module(
     },
     routes={"pages": ["/goal", "/room/"], "api": ["/api/v1/rooms", "/room/*/plan.ics", "/calendar/"]},
     collections=["testimonial"],
-    panels=["dashboard_cards", "profile"],
+    panels=["account_overview", "dashboard_cards", "profile"],
     entry_panels=["footer_links"],
     public_api=["endpoints"],
 )

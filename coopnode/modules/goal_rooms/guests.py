@@ -21,8 +21,9 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
 from coopnode.shop.buyers.guests import email_consent
+from coopnode.shop.buyers.guests.email_quotas import hash_address
 from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
-from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.users.users import require_user
 
 MAX_LISTED_GUESTS = 200
@@ -109,7 +110,9 @@ def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> None:
     erasure.erase_guest(mailbox, guest.room_id, guest.seat)
 
 
-def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:
+def set_guest_email(
+    tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str, verified_email: str = ""
+) -> None:
     """Set a guest's email address and ask its owner for consent to updates. Raises InvalidInputError.
 
     It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
@@ -119,21 +122,42 @@ def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, 
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
     tx.table(GoalRoomTable).save_guest(replace(guest, email=parse_email(email), is_email_from_link=True))
-    request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email))
+    request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email), verified_email)
 
 
-def register_guest(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
+def register_guest(
+    tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str, verified_email: str = ""
+) -> str:
     """Return the token of a new guest, and ask for consent to updates if *email* is given. Raises InvalidInputError."""
     token = seats.issue_guest_token(tx, context, room_id, seat, parse_email(email))
-    request_email_consent(tx, context, room_id, seat, parse_email(email))
+    request_email_consent(tx, context, room_id, seat, parse_email(email), verified_email)
     return token
 
 
-def request_email_consent(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> None:
-    """Ask the owner of an address whether they want email about a room."""
+def request_email_consent(
+    tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str, verified_email: str
+) -> None:
+    """Ask the owner of an address whether they want email about a room, unless they are signed in with it."""
     subscription_id = seats.get_subscription_id(room_id, seat)
+    if email and email.lower() == verified_email:
+        tx.table(EmailSubscriptionTable).add(subscription_id, hash_address(context, email), EmailConsent.CONFIRMED)
+        return
     scope = notifications.get_notification_scope(seat)
     email_consent.request_consent(tx, context, subscription_id, email, room_id, scope)
+
+
+def list_own_rooms(tx: Transaction, context: NodeContext, verified_email: str) -> dict[str, RoomSummaryRow]:
+    """Return a signed-in buyer's rooms by their access tokens, most recently changed first.
+
+    Anyone can enter an address, so only the rooms for which its owner has confirmed it count.
+    """
+    rooms = {}
+    for row in tx.table(GoalRoomTable).list_summaries_by_email(verified_email):
+        consent = tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(row.room_id, row.seat))
+        is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
+        if is_confirmed and (token := seats.load_guest_token(tx, context, row.room_id, row.seat)):
+            rooms[token] = row
+    return rooms
 
 
 def _matches_room(summary: RoomSummaryRow, text: str) -> bool:

@@ -83,6 +83,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Create a goal room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_form(request)
+        session = await buyer_auth.find_session(request)
+        verified_email = session.user.email if session else ""
         try:
             title, goal = forms.parse_new_room(form)
             invitees = forms.parse_invitees(form)
@@ -91,7 +93,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             fields = {name: form.get(name, "") for name in ("name", "email", "template")}
             new_room = OpenRoomRequest(title=title, invite=tuple(invitees), goal=goal, **fields)
             async with limits.invitations.acquire(request):
-                result = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, new_room))
+                result = await node.run_action(
+                    lambda tx: operations.create_guest_room(tx, node.context, new_room, verified_email=verified_email)
+                )
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
         return mark_no_store(see_other(f"{PATH}/{result.access_token}"))
@@ -151,7 +155,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 return account_orders.accept_offer(tx, node.context, guest, session, form)
             if form.get("action") == "set_email":
                 current = seats.require_guest_by_token(tx, request.match_info["token"])
-                guests.set_guest_email(tx, node.context, current, form.get("email", ""))
+                verified_email = session.user.email if session else ""
+                guests.set_guest_email(tx, node.context, current, form.get("email", ""), verified_email)
                 return None
             action = forms.parse_action(guest.room_id.hex(), form, guest.seat)
             return get_operation(get_operation_name(type(action))).run(tx, node.context, action)

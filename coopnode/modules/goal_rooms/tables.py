@@ -259,6 +259,15 @@ class GoalRoomTable(FeatureTable):
         """Return the goal room summaries of all guests of this node, most recently changed first."""
         return self._select(RoomSummaryRow, "WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
 
+    def list_summaries_by_email(self, email: str) -> list[RoomSummaryRow]:
+        """Return the summaries of the current guests with a lowercase address, most recently changed first."""
+        return self._select(
+            RoomSummaryRow,
+            "WHERE (room, seat) IN (SELECT room, seat FROM room_guests WHERE lower(email) = ?) AND status <> 'left'"
+            " ORDER BY changed_ms DESC, room, seat",
+            (email,),
+        )
+
     # Offers and files
 
     def add_offer(self, room_id: bytes, key: bytes, offer_id: bytes) -> None:

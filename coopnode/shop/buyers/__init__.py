@@ -13,6 +13,7 @@ MANIFEST = Manifest(
     slots={
         "guest_settings": "The buyer limits, for staff with `settings:read`.",
         "account_tabs": "The tabs of an account, for the signed-in buyer.",
+        "account_overview": "The first page of a personal or company account, for the signed-in buyer.",
         "account_orders": "The order history of an account, for its buyer.",
     },
     menu=[MenuEntry("shop", Message("Buyer limits"), "/admin/guests", "settings:read", position=40)],

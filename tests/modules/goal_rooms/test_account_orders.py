@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, PerformRoomAction
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRooms, PerformRoomAction
 from coopnode.modules.goal_rooms.seats import load_guest_token
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.rpc_schemas import GetOrder, OrderView
@@ -86,3 +86,18 @@ async def test_guest_orders_in_the_name_of_a_business(shop: RunningNode) -> None
     (sale,) = await list_sales(shop)
     assert sale.customer.billing_address is not None
     assert (sale.customer.billing_address.name, sale.customer.vat_id) == ("Gil GmbH", "DE136695976")
+
+
+async def test_account_lists_its_rooms_and_is_emailed_without_confirming(shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    (address,) = (value for value in (await rita.page("/goal")).attribute_values("input", "value") if "@" in value)
+    await take_emails(shop)
+    form = {"title": "Bake", "name": "Rita", "email": address.title(), "invite": shop.node.context.member_id.hex()}
+    path = (await rita.post("/goal", form)).headers["Location"]
+    (room,) = (await shop.node.execute(ListRooms())).rooms
+    await shop.node.execute(PerformRoomAction(room.room, "comment", {"text": "Gladly"}))
+    assert [find_path(email, "/room/") for email in await take_emails(shop)] == [path]
+    assert (await ada.post("/goal", form)).status == 303, "anyone can enter her address"
+    for browser, page, expected in ((rita, "/account", [path]), (rita, PATH, [path]), (ada, PATH, [])):
+        links = (await browser.page(page)).attribute_values("a", "href")
+        assert [link for link in links if link.startswith("/room/")] == expected
