@@ -10,7 +10,7 @@ from aiohttp import web
 from playwright.async_api import Page, expect
 
 from coopnode.common.features import get_modules
-from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.login import log_in_seller
@@ -107,7 +107,11 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
         await page.get_by_role("button", name="Send quote").click()
         await expect(page.get_by_role("link", name="Change quote")).to_be_visible()
 
+        await shop.node.execute(SubmitOrderAction(order=order.id, action="comment", data={"text": "Which silo?"}))
         await page.goto(comparison)
+        await page.get_by_label("Message to The Mill").fill("The north one")
+        await page.get_by_role("button", name="Send", exact=True).click()
+        await expect(page.locator(".conversation bdi")).to_have_text(["Which silo?", "The north one"])
         await page.get_by_label("Choose The Mill").check()
         await expect(page.get_by_label("Pay at pickup")).to_have_count(0)
         await page.get_by_role("radio", name="Invoice").check()

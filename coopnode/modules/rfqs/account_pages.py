@@ -48,6 +48,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             "purchases": {
                 answer.order: company_requests.find_purchase(tx, bytes.fromhex(answer.order)) for answer in rfq.answers
             },
+            "conversations": {
+                answer.order: company_requests.list_messages(tx, bytes.fromhex(answer.order)) for answer in rfq.answers
+            },
             "cost_centers": [
                 (name, name) for name in tx.table(CompanyTable).list_cost_centers(access.company.account_id)
             ],
@@ -81,6 +84,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         )
         return see_other(f"{purchases.ORDERS_PATH}/{purchase.number}")
 
+    async def send_message(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Write to one of the sellers."""
+        reference = request.match_info["id"]
+        fields = [form.get(name, "") for name in ("order", "text")]
+        await node.run_action(
+            lambda tx: company_requests.send_message(tx, context, session.user.user_id, reference, *fields)
+        )
+        return see_other(f"{RFQS_PATH}/{bytes.fromhex(reference).hex()}#messages")
+
     async def close(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Close a request."""
         await node.run_action(
@@ -92,3 +104,4 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     comparison = CompanyPage(auth, f"{RFQS_PATH}/{{id}}", "rfq", build_comparison)
     yield from (overview.route, overview.form_route("", send), auth.page_route(f"{CART_PATH}/rfq", start_from_cart))
     yield from (comparison.route, comparison.form_route("", accept), comparison.form_route("/close", close))
+    yield comparison.form_route("/messages", send_message)

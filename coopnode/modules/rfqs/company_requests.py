@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 import msgspec
 
-from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale_tag
 from coopnode.common.money import format_minor
 from coopnode.modules.companies import notifications, users
@@ -22,18 +23,26 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders import loading, seen_goods
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.descriptions import get_event_text
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.rpc_schemas import OrderEventView
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.orders.views import build_event_view
 from coopnode.shop.payments.methods import choose_payment_method
+from coopnode.shop.payments.status import iter_events
 
 RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
+MAX_UNANSWERED_EMAILS = 10
+"""How many emails a seller can cause about one request before the company writes back."""
 
 
 def send_rfq(
@@ -55,6 +64,29 @@ def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: st
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
     mailbox = MessageBox(tx, context)
     requests.close_rfq(mailbox, access.company.account_id, reference)
+
+
+def send_message(tx: Transaction, context: NodeContext, user_id: int, reference: str, order_id: str, text: str) -> None:
+    """Write to one of an RFQ's sellers. Raises NodeError."""
+    access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
+    answers = requests.load_rfq(tx, context, access.company.account_id, reference).answers
+    if all(answer.order != order_id for answer in answers):
+        raise NotFoundError("Order not found.")
+    if not text.strip():
+        raise InvalidInputError("Enter a message.")
+    thread_id = bytes.fromhex(order_id)
+    checkout.check_turn(order_operations.load_order(tx, thread_id))
+    fields = {"text": text.strip().replace("\r\n", "\n")}
+    order_operations.send_order_event(
+        MessageBox(tx, context), thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, fields, detach_text=True
+    )
+
+
+def list_messages(tx: Transaction, thread_id: bytes) -> list[OrderEventView]:
+    """Return what the company and one seller have written to each other, oldest first."""
+    order = order_operations.load_order(tx, thread_id)
+    events = iter_events(order, OrderEventKind.COMMENT, OrderEventKind.REJECT)
+    return [build_event_view(tx, event, order) for event in events]
 
 
 def accept_quote(
@@ -125,23 +157,54 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     return purchase if is_sold else None
 
 
-def notify_requester(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
-    """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
-    sent = tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
-    if sent is None or not sent.requester or order.quote is None:
+def notify_requester(tx: Transaction, local: LocalOrder, seen_count: int) -> None:
+    """Email the user who sent an RFQ about the seller's events after the first *seen_count*."""
+    order = local.order
+    context = local.mailbox.context
+    sent = tx.table(SentRfqTable).get(local.thread_id) if "rfq" in (order.request or {}) else None
+    if sent is None:
         return
-    tx.table(SentRfqTable).save(replace(sent, requester=""))
+    requesters = users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER)
+    user = next((user for user in requesters if user.email == sent.requester), None)
     name = context.get_trading_names(tx).get_name(get_party_member_id(order.seller))
-    subject = Message("New quote from {name}", name=name)
+    for event in _iter_news(order, seen_count):
+        if user is not None and (email := _write_email(order, event, name)):
+            notifications.queue_email(tx, context, user, *email, f"{RFQS_PATH}/{sent.rfq_id.hex()}")
+
+
+def _iter_news(order: OrderState, seen_count: int) -> Iterator[OrderEvent]:
+    count = 0
+    max_count = MAX_UNANSWERED_EMAILS
+    for event in order.history:
+        if event.side is OrderSide.SELLER:
+            count += 1
+            if seen_count < count <= max_count and event.reason is None:
+                yield event
+        elif event.kind is OrderEventKind.COMMENT:
+            max_count = count + MAX_UNANSWERED_EMAILS
+
+
+def _write_email(order: OrderState, event: OrderEvent, name: str) -> tuple[Message, Message] | None:
+    """Return the subject and the text, or None if the event needs no email."""
+    title = (order.request or {})["rfq"]["title"]
+    if event.kind is OrderEventKind.COMMENT:
+        text = Message(
+            "{name} wrote about your request “{title}”: {text}", name=name, title=title, text=get_event_text(event)
+        )
+        return Message("New message from {name}", name=name), text
+    if event.kind is OrderEventKind.REJECT:
+        text = Message("{name} has declined your request “{title}”.", name=name, title=title)
+        return text, text
+    if order.status is not OrderStatus.QUOTED or order.quote is None or event.message.message_id != order.quote_id:
+        return None
     quote = requests.build_quote(order, comparison.list_requested_items(order.request or {}))
     if quote is not None and not quote.is_complete:
         subject = Message("Incomplete quote from {name}", name=name)
-    text = Message(
-        "{name} has quoted {total} for your request “{title}”:",
-        name=name,
-        total=format_minor(compute_quote_total(order.quote, 0).total_minor, order.currency),
-        title=(order.request or {})["rfq"]["title"],
+    elif event is not next(iter_events(order, OrderEventKind.QUOTE)):
+        subject = Message("Changed quote from {name}", name=name)
+    else:
+        subject = Message("New quote from {name}", name=name)
+    total = format_minor(compute_quote_total(order.quote, 0).total_minor, order.currency)
+    return subject, Message(
+        "{name} has quoted {total} for your request “{title}”:", name=name, total=total, title=title
     )
-    for user in users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER):
-        if user.email == sent.requester:
-            notifications.queue_email(tx, context, user, subject, text, f"{RFQS_PATH}/{rfq_id.hex()}")

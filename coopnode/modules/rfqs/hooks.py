@@ -30,11 +30,9 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
-    """Tell a company's user of a quote."""
+    """Tell a company's user of a seller's answer."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
-        company_requests.notify_requester(
-            local.mailbox.tx, local.mailbox.context, local.thread_id, local.order, row.cart_id
-        )
+        company_requests.notify_requester(tx, local, previous.notified_count if previous else 0)
 
 
 @state_hooks.list_tasks.implement

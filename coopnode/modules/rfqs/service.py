@@ -76,6 +76,8 @@ def send_rfq(
     text = request.text.strip().replace("\r\n", "\n")
     fields: dict[str, Any] = {"language": get_locale_tag()} | ({"text": text} if text else {})
     fields["rfq"] = {"title": title, "descriptions": items, "until_ms": now_ms + request.days * DAY_MS}
+    if company is not None:
+        fields["emails_buyer"] = bool(context.config.smtp_server)
     for seller in dict.fromkeys(sellers):
         require_orderable(tx, context, seller, ())
         thread_id = buyer_automation.request_quote(

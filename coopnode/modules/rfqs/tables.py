@@ -71,7 +71,7 @@ class SentRfqRow:
     rfq_id: bytes
     account_id: int
     requester: str
-    """The email address of the company's user, until they have been told of a quote."""
+    """The email address of the company's user, who is told of the seller's answers."""
     created_at_ms: int
     purchase_id: bytes | None = None
     """The checkout in which a company has accepted the quote."""

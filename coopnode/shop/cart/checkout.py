@@ -406,7 +406,7 @@ def submit_buyer_event(
     # A joint payment is reported only in full, so that nobody can use up its messages.
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK or (kind is OrderEventKind.REPORT_PAYMENT and not fields):
         payable_id = get_payable_id(tx, context, access_token, thread_id, guests_only=guests_only)
-        _check_turn(order_operations.load_order(tx, payable_id))
+        check_turn(order_operations.load_order(tx, payable_id))
         order_operations.send_order_event(mailbox, payable_id, OrderSide.BUYER, kind, fields)
         return
     row = get_checkout_order(tx, context, access_token, thread_id, guests_only=guests_only)
@@ -427,7 +427,7 @@ def submit_buyer_event(
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
     if kind in _REPEATABLE_EVENTS:
-        _check_turn(order_operations.load_order(tx, row.thread_id))
+        check_turn(order_operations.load_order(tx, row.thread_id))
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
         placement = order_operations.load_order(tx, row.thread_id).placement
@@ -438,7 +438,7 @@ def submit_buyer_event(
     )
 
 
-def _check_turn(order: OrderState) -> None:
+def check_turn(order: OrderState) -> None:
     """Raise NodeError if a guest has written too much unanswered. Each event is stored, mailed and backed up."""
     # A payment link is no answer, because the guest can have one sent automatically.
     history = [event for event in order.history if event.kind is not OrderEventKind.PAYMENT_LINK]

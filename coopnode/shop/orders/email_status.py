@@ -44,7 +44,9 @@ def get_email_status(tx: Transaction, context: NodeContext, order: OrderState, a
     """Return whether the guest with *address* hears of changes to a sale; None if a member is the buyer."""
     if not is_guest_party(order.buyer):
         return None
-    if not address:
+    if order.placement is None and "rfq" in (order.request or {}):  # It has no checkout, even on this site.
+        code = _get_remote_code(tx, order)
+    elif not address and order.placement is not None:  # Until then, only the guest's site has the address.
         code = "no_address"
     elif is_email_left_to_seller(order):
         code = _get_stand_in_code(tx, context, order, address)
@@ -86,7 +88,7 @@ def _get_stand_in_code(tx: Transaction, context: NodeContext, order: OrderState,
     if not context.config.smtp_server:
         return "no_server"
     is_blocked = tx.table(EmailSubscriptionTable).is_blocked(hash_address(context, address), context.env.now_ms())
-    if is_blocked or is_stopped_by_site(order):
+    if not address or is_blocked or is_stopped_by_site(order):
         return "stopped"
     return _get_queue_code(tx, order.history[0].message.thread_id, REMOTE_GUEST_SCOPE)
 

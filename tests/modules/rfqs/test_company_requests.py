@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -14,6 +16,7 @@ from coopnode.shop.buyers.guests import retention
 from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment
 from tests.modules.rfqs.quoting import FLOUR_LINE, ITEMS, get_quote_id, quote, send, view
 from tests.support.module_hooks import list_obligations
+from tests.support.notifications import take_due_emails
 from tests.support.order_environment import ADDRESS
 from tests.support.rpc import rpc
 
@@ -64,6 +67,35 @@ def test_replaced_or_expired_quote_is_never_ordered(env: CompanyEnvironment) -> 
         env.act(rfqs.accept_quote, env.user_ids[ADMIN], rfq, get_quote_id(env, rfq))
     with pytest.raises(NotFoundError):
         view(env, rfq, requests.MEMBER_ACCOUNT)
+
+
+def test_company_hears_of_each_answer_and_writes_back(env: CompanyEnvironment) -> None:
+    home = env.shop.net["bert"].context
+    home.config = replace(home.config, smtp_server="127.0.0.1:1")
+
+    def take_subjects() -> list[str]:
+        return sorted(email.subject for email in env.call(take_due_emails, "") if email.recipient)
+
+    rfq = send(env)
+    order, other = (answer.order for answer in view(env, rfq).answers)
+    quote(env, "anna", FLOUR_LINE, SETUP_LINE)
+    quote(env, "anna", FLOUR_LINE | {"unit_price": "2"}, SETUP_LINE)
+    env.shop.send_event("cleo", other, "reject", reason="No")
+    assert take_subjects() == [
+        "Changed quote from anna",
+        "New quote from anna",
+        "cleo has declined your request “Spring”.",
+    ]
+    assert env.shop.view_order("anna", order)["email_status"]["code"] == "sent"
+    for number in range(rfqs.MAX_UNANSWERED_EMAILS):
+        env.shop.send_event("anna", order, "comment", text=f"Type {number}?")
+    assert len(take_subjects()) == rfqs.MAX_UNANSWERED_EMAILS - 2
+    env.act(rfqs.send_message, env.user_ids[RITA], rfq, order, "Type 550")
+    assert env.shop.view_order("anna", order)["history"][-1]["text"] == "Type 550"
+    env.shop.send_event("anna", order, "comment", text="Fine")
+    assert take_subjects() == ["New message from anna"]
+    with pytest.raises(NotFoundError):
+        env.act(rfqs.send_message, env.user_ids[RITA], send(env), order, "Another request's")
 
 
 def test_invalid_answers_send_nothing(env: CompanyEnvironment) -> None:
