@@ -166,7 +166,7 @@ async def test_one_payment_for_three_shops(page: Page, network: ShopNetwork, mon
     await page.get_by_role("button", name="Record refund").click()
     await wait_for_sale(hardware, "paid")
     async with asyncio.timeout(30):
-        while not any("The shop that you paid sent" in get_text(email) for email in await take_emails(mill)):  # noqa: ASYNC110 - another node's work
+        while not any("sent you a refund of" in get_text(email) for email in await take_emails(mill)):  # noqa: ASYNC110 - another node's work
             await asyncio.sleep(0.1)
     for shop, sale in zip(network.nodes, sales, strict=True):
         await shop.node.execute(SubmitOrderAction(order=sale, action="shipment", data={"status": "delivered"}))

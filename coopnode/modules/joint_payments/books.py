@@ -120,6 +120,7 @@ def index_payment(tx: Transaction, payment_id: bytes, payment: OrderState, *, ne
         created_at_ms=payment.history[0].message.sent_at_ms,
         updated_at_ms=payment.history[-1].message.sent_at_ms,
         for_guest=True,
+        notified_count=len(payment.payments),
         payment_status=payment_status,
         payment_due_ms=joint.get_due_ms(tx, payment),
         payment_reference=reference,

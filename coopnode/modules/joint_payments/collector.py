@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
-from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry
+from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry, notifications
 from coopnode.modules.joint_payments.receipts import (
     PaymentShare,
     find_oldest_funds,
@@ -90,6 +90,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
     covered = list_covered_orders(tx, payment_id, payment, mailbox.context.env.now_ms())
+    notifications.notify_buyer(tx, mailbox.context, payment, {row.thread_id: row.order for row in covered})
     books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
         tx.table(OrderTable).defer(payment_id, mailbox.context.env.now_ms())

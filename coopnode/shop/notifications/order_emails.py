@@ -35,8 +35,8 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
 from coopnode.shop.orders.descriptions import (
-    COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
+    JOINT_REFUND_EVENT,
     get_next_action_label,
     get_status_label,
 )
@@ -120,6 +120,30 @@ def build_update(
     return OrderEmail(title, EmailContent(title, sections))
 
 
+def build_joint_update(
+    tx: Transaction, context: NodeContext, row: OrderRow, notice: NotificationRow, page_url: str
+) -> OrderEmail | None:
+    """Describe a transaction of an order's joint payment, and what is still open. Returns None if it is gone."""
+    order = _load_view(tx, context, row)
+    if (joint := order.joint_payment) is None:
+        return None
+    transaction = joint.payment.transactions[int(notice.event_id)]
+    amount = format_money(abs(transaction.amount.minor), transaction.amount.currency)
+    lines = [format_row(_("Joint payment"), joint.payment.reference)]
+    if notice.event_kind == JOINT_REFUND_EVENT and transaction.amount.minor < 0:
+        title = _("{name} sent you a refund of {amount}.", name=joint.member_name, amount=amount)
+        lines.append(payment_views.describe_refund_route(joint.payment, transaction.method))
+    elif notice.event_kind == JOINT_REFUND_EVENT:
+        title = _("The refund of {amount} from {name} was reversed.", name=joint.member_name, amount=amount)
+    elif transaction.amount.minor < 0:
+        title = _("Your payment of {amount} to {name} was reversed.", name=joint.member_name, amount=amount)
+    else:
+        title = _("{name} received your payment of {amount}.", name=joint.member_name, amount=amount)
+    button = EmailLink(_("View your order"), page_url) if page_url else None
+    sections = [EmailSection(lines=lines, button=button), *_iter_joint_payment(order)]
+    return OrderEmail(title, EmailContent(title, sections))
+
+
 def _load_view(tx: Transaction, context: NodeContext, row: OrderRow) -> OrderView:
     state = order_operations.load_order(tx, row.thread_id)
     side = get_order_side(row.side)
@@ -173,11 +197,7 @@ def _describe_changes(order: OrderView) -> Iterator[str]:
 
 
 def _describe_details(order: OrderView, event: OrderEvent, notice_kind: str) -> Iterator[str]:
-    if notice_kind == COLLECTOR_REFUND_EVENT and (joint := order.joint_payment):
-        methods = (row.method for row in reversed(joint.payment.transactions) if row.amount.minor < 0)
-        yield format_row(_("Joint payment"), joint.member_name)
-        yield payment_views.describe_refund_route(joint.payment, next(methods, ""))
-    elif notice_kind == OrderEventKind.REFUND and event.body["amount_minor"] > 0:
+    if notice_kind == OrderEventKind.REFUND and event.body["amount_minor"] > 0:
         yield payment_views.describe_refund_route(order.payment, event.body.get("method", ""))
     elif event.kind is OrderEventKind.SHIPMENT:
         body = event.body
@@ -263,7 +283,8 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
     if (order.display_status, order.payment.status) == ("awaiting_payment", "unpaid"):
         payment = ""  # It would say the same twice.
-    status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
+    progress = get_status_label(order.display_status, order.side)
+    status = format_row(_("Status"), ", ".join(filter(None, (progress, payment))))
     lines = [_("Order reference {reference}", reference=order.reference), status, remark]
     if _is_changed_checkout(order):
         lines += _describe_changes(order)

@@ -46,6 +46,7 @@ from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
 """Release 0.3 queued a confirmation as a request for consent."""
+_JOINT_EVENTS = (order_descriptions.JOINT_PAYMENT_EVENT, order_descriptions.JOINT_REFUND_EVENT)
 _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
 
 
@@ -108,6 +109,10 @@ def _build_guest_email(
         rows = tx.table(OrderTable).list_by_cart(checkout_id)
         purpose = EmailPurpose.ORDER
         sender = notice.sender
+    elif kind in _JOINT_EVENTS:
+        rows = [order_row]
+        purpose = EmailPurpose.ORDER_UPDATE
+        sender = context.member_id.hex()
     else:
         rows = [order_row]
         purpose = EmailPurpose.ORDER_UPDATE
@@ -119,11 +124,16 @@ def _build_guest_email(
     page_url = access_token and f"{url}/order/{access_token}"
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
     with i18n.use_locale(i18n.parse_locale(language)):
-        if kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
+        if kind in _JOINT_EVENTS:
+            email = order_emails.build_joint_update(tx, context, order_row, notice, page_url)
+        elif kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
             email = order_emails.build_confirmation(tx, context, rows, page_url, is_verified=is_verified)
         else:
             summary = _summarize(notice, order_row, CatalogReader(tx, context))
             email = order_emails.build_update(tx, context, order_row, notice, summary, page_url)
+        if email is None:
+            return None
+        is_from_seller = len(rows) == 1 and kind not in _JOINT_EVENTS
         notification = OutgoingNotification(
             get_notification_id(notice),
             {"text": render_text(email.content), "event": kind},
@@ -131,7 +141,7 @@ def _build_guest_email(
             attachments=email.attachments,
             files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
             content=email.content,
-            brand=load_brand(tx, context, rows[0].member_id, url) if len(rows) == 1 else None,
+            brand=load_brand(tx, context, rows[0].member_id, url) if is_from_seller else None,
         )
     quota = None if is_verified else purpose
     return guest_email.address_with_stop_link(

@@ -29,7 +29,11 @@ EXPIRY_EVENT = "expiry"
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
 COLLECTOR_REFUND_EVENT = "collector_refund"
-"""Pseudo event for a refund out of a joint payment."""
+"""Pseudo event for an order's share of a refund. Its seller reports it if the collector sends no email."""
+JOINT_PAYMENT_EVENT = "joint_payment"
+"""Pseudo event for money that a joint payment has received, or its reversal. Its ID is the transaction's position."""
+JOINT_REFUND_EVENT = "joint_refund"
+"""Like `JOINT_PAYMENT_EVENT`, for a refund."""
 OFFSET_EVENT = "offset"
 """Pseudo event for money that has moved to other orders of a joint payment."""
 _ = i18n._
@@ -113,8 +117,10 @@ NOTIFIABLE_EVENTS = {side: frozenset(texts) for side, texts in _build_notificati
 """The events that trigger a notification, by recipient side."""
 
 
-def get_status_label(status: str) -> str:
-    """Return the name of an order's `status` or `display_status`."""
+def get_status_label(status: str, side: str = "") -> str:
+    """Return the name of an order's `status` or `display_status`, for a reader on *side*."""
+    if status == "awaiting_approval" and side == OrderSide.BUYER:
+        return _("awaiting your approval")
     labels = {
         "quote_requested": _("request for a quote"),
         "order_pending": _("ordered, not yet delivered to the seller"),

@@ -79,7 +79,9 @@ def queue_order_notifications(
             continue
         if event.kind is OrderEventKind.REQUEST_QUOTE and ("rfq" not in event.body or event is not order.history[0]):
             continue  # the node quotes a checkout, and repeats a quote, by itself
-        if event.kind in NOTIFIABLE_EVENTS[side]:
+        kind = _get_notice_kind(order, event)
+        # The joint payment reports a refund once for all of its orders.
+        if event.kind in NOTIFIABLE_EVENTS[side] and kind != COLLECTOR_REFUND_EVENT:
             channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=has_email)
             if (
                 side is OrderSide.SELLER
@@ -90,7 +92,6 @@ def queue_order_notifications(
                 channels = limit_email(tx, topic, channels, now_ms)
             elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
                 channels = limit_email(tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id)
-            kind = _get_notice_kind(order, event)
             if event.kind in invoice_emails.BILLING_EVENTS and recipient != GUEST_SIDE and channels >= _EMAIL_ONLY:
                 address = load_confirmed_settings(tx).email or None
                 channels = channels - _EMAIL_ONLY

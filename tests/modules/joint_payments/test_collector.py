@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -32,6 +33,7 @@ from tests.modules.joint_payments.collecting_coop import CollectingCoop
 from tests.modules.stripe.card_shop import CardShop
 from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 from tests.support.message_recovery import back_up, restore
+from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER
 from tests.support.stripe_server import API_KEY, running_stripe
 
@@ -138,6 +140,27 @@ def test_email_about_a_changed_order_has_the_shortage_and_the_chosen_shipping(co
     text = " ".join(context.database.read(build, context).split())
     for expected in ("needs your approval", "1 × Pan (instead of 2)", "Total: €14.90", "within 7 days"):
         assert expected in text
+
+
+def test_buyer_gets_one_email_for_each_payment_and_refund(coop: CollectingCoop) -> None:
+    context = coop.env.net["bert"].context
+    context.config = replace(context.config, smtp_server="127.0.0.1:1")
+
+    def take_subjects() -> list[str]:
+        return [email.subject for email in context.database.write(take_due_emails, context, "") if email.recipient]
+
+    cart = coop.check_out(anna=2, cara=1)
+    take_subjects()
+    for day in ("2027-11-30", "2027-12-01"):
+        coop.import_transfer(cart, 3_570, day)
+        assert take_subjects() == ["bert received your payment of €35.70."]
+    coop.import_transfer(cart, -3_570)
+    assert take_subjects() == ["bert sent you a refund of €35.70."]
+    for name, order in cart.orders.items():
+        coop.env.send_event(name, order, "cancel", lines=[[0, 1]])
+    take_subjects()
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert take_subjects() == ["bert sent you a refund of €23.80."]
 
 
 def test_unpaid_orders_take_only_half_of_the_limit(coop: CollectingCoop) -> None:

@@ -51,7 +51,7 @@ async def test_checkout_says_when_payment_requires_pickup(shop: RunningNode) -> 
     await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
     assert "takes payment only at pickup" in (await guest.page("/cart/checkout")).text
     page = await guest.page((await guest.check_out()).headers["Location"])
-    assert ("awaiting the buyer's approval" in page.text, "Pay at pickup" in page.text) == (True, True)
+    assert ("awaiting your approval" in page.text, "Pay at pickup" in page.text) == (True, True)
 
 
 async def test_api_lists_methods_and_orders_with_one(shop: RunningNode) -> None:
