@@ -56,7 +56,7 @@ class FundedStatement(NamedTuple):
         return bool(self.transfer_minor or (self.list_entries() and not self.is_waiting))
 
     def withhold_arrears(self, member_id: bytes, arrears_minor: int) -> FundedStatement:
-        """Keep back from the payout what its member owes for earlier months."""
+        """Withhold from the payout what its member owes for earlier months."""
         payout_minor = self.max_payout_minor - min(arrears_minor, self.transfer_minor, self.max_payout_minor)
         return self._replace(max_payout_minor=payout_minor, debtor_ids=self.debtor_ids | {member_id})
 
