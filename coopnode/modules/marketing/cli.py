@@ -62,7 +62,7 @@ def add_campaign(state: CliContext, /, image: IO[bytes] | None, **fields: Any) -
 @click.option("--remove-image", is_flag=True, help="Show no image.")
 @click.option("--unfeature", is_flag=True, help="Confirm that it leaves the home pages until the members vote again.")
 def edit_campaign(state: CliContext, /, image: IO[bytes] | None, **fields: Any) -> None:
-    """Edit a CAMPAIGN that you have started. Leaving it undoes your edits."""
+    """Edit a CAMPAIGN that you have started. Leaving it withdraws your text and image."""
     request = campaigns.EditCampaign(image=_store_image(state, image) if image else None, **fields)
     output.exit_if_json(state.execute_and_broadcast(request))
     output.print_line("Saved.")

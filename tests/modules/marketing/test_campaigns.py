@@ -133,7 +133,7 @@ def test_joining_takes_neither_anothers_product_nor_a_private_code(env: OrderEnv
     assert [code["discount_bp"] for code in env.net.run_operation("bert", rpc(ListDiscountCodes))["codes"]] == [5_000]
 
 
-def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEnvironment) -> None:
+def test_starter_who_leaves_takes_only_their_text_along(env: OrderEnvironment) -> None:
     before = get_campaign(env)
 
     def alter(tx: Transaction, context: NodeContext) -> None:
@@ -143,16 +143,16 @@ def test_starter_can_neither_change_nor_withdraw_what_others_joined(env: OrderEn
 
     env.net.run_operation("cara", alter)
     assert run(env, "cara", schemas.GetCampaign)["is_participant"] is False
-    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
+    assert get_campaign(env) == before | {"publisher_names": ["anna"], "author_name": "", "text": ""}
     run(env, "cara", schemas.LeaveCampaign)
-    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
+    assert get_campaign(env) == before | {"publisher_names": ["anna"], "author_name": "", "text": ""}
     env.net.run_operation("anna", rpc(RemoveDiscountCode), code=before["code"])
     assert not get_campaign(env)["offers"]
 
 
 def test_only_the_starter_edits_and_all_offers_stay(env: OrderEnvironment) -> None:
     run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
-    edited = get_campaign(env) | {"text": "Just in.", "editor_name": "cara"}
+    edited = get_campaign(env) | {"text": "Just in."}
     with pytest.raises(NodeError, match="Only the member who started"):
         run(env, "anna", schemas.EditCampaign, text="Mine.")
     run(env, "cara", schemas.EditCampaign, text="Just in.")
@@ -275,7 +275,7 @@ async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(en
     async with serve_member(env.net) as node:
         assert campaign["id"] in (await node.get(f"/campaigns/{campaign['code']}")).headers["Location"]
         page = parse_page(await node.get(f"{fake['path']}/offers"))
-    assert "run by cara. Pay here" in page.text
+    assert "run by cara. Its title and text are by cara. Pay here" in page.text
     assert "evil" not in str(page.attribute_values("a", "href"))
 
 

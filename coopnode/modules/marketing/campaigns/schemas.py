@@ -33,7 +33,7 @@ class CampaignSchema(ApiResponse, frozen=True, kw_only=True):
     phase: Literal["upcoming", "running", "ended"]
     is_featured: Annotated[bool, describe_field("Whether the members have voted it onto every home page.")]
     publisher_names: Annotated[tuple[str, ...], describe_field("The members who have started or joined it.")]
-    editor_name: Annotated[str, describe_field("Who has changed its title, text or image since the start, if anyone.")]
+    author_name: Annotated[str, describe_field("Who has started it and can edit it; empty if they have left.")]
     offers: tuple[CampaignOfferSchema, ...]
 
 

@@ -101,19 +101,23 @@ class CampaignReader:
         content = campaign.content
         today = get_today(self._context).encode()
         sellers = sorted(campaign.publishers, key=lambda member_id: sha256(today + member_id).digest())
+        is_featured = self._is_featured(campaign)
+        author_id = content.starter if content.starter in campaign.publishers else None
+        # Leaving undoes the starter's edits, which can bring back a text that those who joined have never seen.
+        is_shown = is_featured or author_id is not None
         return CampaignSchema(
             id=campaign.id,
             path=get_path(campaign),
             title=content.title,
-            text=content.text,
-            image_path=get_image_path(campaign) if self._context.config.images else "",
+            text=content.text if is_shown else "",
+            image_path=get_image_path(campaign) if is_shown and self._context.config.images else "",
             code=get_code(campaign),
             first_day=content.first_day,
             last_day=content.last_day,
             phase=content.get_phase(get_today(self._context)),
-            is_featured=self._is_featured(campaign),
+            is_featured=is_featured,
             publisher_names=tuple(map(self._catalog.get_member_name, sellers)),
-            editor_name=self._catalog.get_member_name(content.starter) if campaign.edit and content.starter else "",
+            author_name=self._catalog.get_member_name(author_id) if author_id else "",
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
         )
 
