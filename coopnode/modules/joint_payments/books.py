@@ -69,10 +69,11 @@ def order_changed(tx: Transaction, local: hooks.LocalOrder, row: OrderRow, previ
         )
     )
     if is_licensed and account.seller != account.collector:
-        tx.table(CollectingTable).set_amounts(local.thread_id, _iter_amounts(local.thread_id, order, account))
+        tx.table(CollectingTable).set_amounts(local.thread_id, iter_amounts(local.thread_id, order, account))
 
 
-def _iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccount) -> Iterator[CollectedAmountRow]:
+def iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccount) -> Iterator[CollectedAmountRow]:
+    """Yield the receipts and remittances of an accepted order, each with the month of its statement."""
     times_ms = list(accumulate((event.message.sent_at_ms for event in order.history), max))
     accepted = order.history.index(next(status.iter_events(order, OrderEventKind.ACCEPT)))
 

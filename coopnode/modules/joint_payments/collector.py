@@ -123,23 +123,25 @@ def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState,
 
     def keep_advance(row: CoveredOrder) -> CoveredOrder:
         """Money that has gone on to one seller cannot pay another, so its refund waits until the rest is paid."""
-        claim_minor = row.share.claim_minor + get_advance_minor(tx, row, now_ms)
+        claim_minor = row.share.claim_minor + get_advance_minor(row, now_ms)
         return row._replace(share=row.share._replace(claim_minor=claim_minor))
 
     return list(map(keep_advance, covered))
 
 
-def get_advance_minor(tx: Transaction, row: CoveredOrder, now_ms: int) -> int:
+def get_advance_minor(row: CoveredOrder, now_ms: int) -> int:
     """Return how much of an order's refund the collector would pay with their own money.
 
-    Only this month's takings secure a refund: earlier statements are paid out whatever happens later.
+    Only what was collected for it this month secures the refund. Earlier statements are paid out whatever happens
+    later, and the seller's other orders may be refunded too.
     """
     order = row.order
     account = CollectingAccount(get_party_member_id(order.seller), get_party_member_id(order.buyer), order.currency)
     refund_minor = order.collected_minor - row.share.claim_minor
     if refund_minor <= 0 or account.seller == account.collector:
         return 0
-    takings_minor = tx.table(CollectingTable).sum_by_month(account, 0).get(to_month(now_ms), 0)
+    amounts = books.iter_amounts(row.thread_id, order, account)
+    takings_minor = sum(amount.amount_minor for amount in amounts if amount.month == to_month(now_ms))
     return max(0, refund_minor - max(0, takings_minor))
 
 

@@ -369,6 +369,18 @@ def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_th
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-02")["withheld"]["minor"] == 1_190
 
 
+def test_one_orders_money_does_not_secure_anothers_refund(coop: CollectingCoop) -> None:
+    carts = []
+    for day in ("2027-12-02", "2028-01-05"):
+        set_time(coop.env, f"{day}T09:00Z")
+        carts.append(coop.check_out(anna=1, bert=1))
+        coop.import_transfer(carts[-1], 2_380, day)
+    for cart in carts:
+        coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    views = [coop.run("bert", schemas.GetJointPayment, reference=cart.reference) for cart in carts]
+    assert [len(view["advances"]) for view in views] == [1, 0]
+
+
 def test_repaid_refund_does_not_hide_takings_that_never_arrived(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
