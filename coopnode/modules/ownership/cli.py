@@ -95,7 +95,7 @@ def _print_report(report: schemas.AnnualReport) -> None:
         if due.minor and not report.has_ended:
             output.print_line(f"Estimated patronage refunds, payable after the end of the year: {due.text}")
         elif due.minor:
-            output.print_line(f"Patronage refunds for this year that are still due today: {due.text}")
+            output.print_line(f"Patronage refunds still due for this year, by the members' hourly reports: {due.text}")
 
 
 add_operation(ownership, schemas.GetShareRegister, _print_register, "")

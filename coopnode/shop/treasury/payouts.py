@@ -130,7 +130,7 @@ def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedSt
         if approved_currency == currency
     )
     text = _(
-        "Treasury balance: {balance}. Already approved for spending or owed to members: {committed}.",
+        "Treasury balance: {balance}. Already approved for spending, or owed to members or as tax: {committed}.",
         balance=format_minor(balance_minor, currency),
         committed=format_minor(committed_minor, currency),
     )

@@ -45,5 +45,8 @@ def test_voters_see_whether_the_treasury_covers_an_expense(
     anna.run_ok("treasury", "record", "expense", "100", "--currency", "EUR", "--name", "Garage", "--proposal", van)
     advance_time(net, 1)
     output = propose_expense("250")
-    assert "Treasury balance: 400.00 EUR. Already approved for spending or owed to members: 200.00 EUR." in output
+    assert (
+        "Treasury balance: 400.00 EUR. Already approved for spending, or owed to members or as tax: 200.00 EUR."
+        in output
+    )
     assert "50.00 EUR short" in anna.run_ok("vote", "show", output.splitlines()[-1])
