@@ -42,7 +42,10 @@ def test_no_request_fails_during_restart(start_shop: Callable[[str], ShopProcess
 
 
 def _has_changed(path: Path, before: int) -> bool:
-    return path.exists() and path.stat().st_mtime_ns != before
+    try:
+        return path.stat().st_mtime_ns != before
+    except FileNotFoundError:  # The old process has just removed it.
+        return False
 
 
 def test_peers_keep_syncing_after_restart(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
