@@ -89,6 +89,6 @@ async def test_unchecked_rows_are_announced_and_can_stop_the_import(
     await page.route(lambda url: "import?grid_page" in url, lambda route: route.fulfill(body=""))  # the full check
     await page.get_by_label("Product file").set_input_files(file)
     await page.get_by_role("button", name="Import", exact=True).click()
-    await expect(page.get_by_text("Only the first 1,030 rows so far")).to_be_visible()
+    await expect(page.get_by_text("Only the first 1,020 rows so far")).to_be_visible()
     await page.get_by_role("button", name="Import if the remaining rows are fine").click()
     await expect(page.get_by_role("button", name="Import anyway")).to_be_visible()

@@ -29,7 +29,7 @@ from coopnode.shop.imports.table_sources import RawRow
 
 QUICK_ROWS = 1_000
 """So many rows are checked before a correction is shown. The page then asks for the rest."""
-PAGE_ROWS = 30
+PAGE_ROWS = 20
 _MAX_CAUSES = 12
 _ROWS_PER_CAUSE = 5
 
