@@ -99,11 +99,11 @@ async def _match(
     matches = await shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
     if ask_partners:
         matches = await shopping.ask_partners(matches)
-    lines = tuple(map(views.serialize_line_match, matches))
     note = listing_lookup.get_outage_note(node)
 
     def build(tx: Transaction) -> ListMatchResponse:
         reader = open_catalog(tx, node.context, node.catalog_cache, query.excluded_seller)
+        lines = tuple(map(views.serialize_line_match, matches))
         estimate = ListPricer(tx, node.context, reader, query.near).price_proposal(matches)
         return ListMatchResponse(
             lines=lines,
@@ -133,10 +133,9 @@ async def _plan(
     selected_mode = PlanningMode(request.mode)
     plans = await shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s, customer_id=excluded_seller)
     modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
-    return TripPlanResponse(
-        plans=tuple(views.serialize_trip(plans[mode]) for mode in modes),
-        note=listing_lookup.get_outage_note(node),
-    )
+    # Each plan tokenizes its missing lines, which takes too long for the event loop.
+    trips = await asyncio.to_thread(lambda: tuple(views.serialize_trip(plans[mode]) for mode in modes))
+    return TripPlanResponse(plans=trips, note=listing_lookup.get_outage_note(node))
 
 
 async def _load_member_list(node: NodeRuntime, text: str) -> ShoppingList:

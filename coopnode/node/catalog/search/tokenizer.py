@@ -55,7 +55,7 @@ def fold_text(text: str) -> str:
         return plain
     plain = _ARABIC_ARTICLE.sub("", normalize_unicode("NFC", plain.translate(_TRANSLITERATIONS)))
     plain = _NON_LATIN_UNIT.sub(lambda match: f" {_UNIT_SYMBOLS[match[1]]}", plain)
-    return _IDEOGRAPHS.sub(r" \1 ", plain)
+    return " ".join(_IDEOGRAPHS.split(plain))
 
 
 def tokenize(text: str) -> list[str]:
