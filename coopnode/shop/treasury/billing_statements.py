@@ -35,7 +35,7 @@ from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.books import CoopBooks
-from coopnode.shop.treasury.funding import FundedStatement, StatementKey, fund_statements
+from coopnode.shop.treasury.funding import FundedStatement, StatementKey, fund_statements, sum_unpaid_claims
 from coopnode.shop.treasury.journal_books import format_statement_number
 from coopnode.shop.treasury.rpc_schemas import (
     CurrencyStatementsView,
@@ -82,8 +82,8 @@ def load_funding(
 ) -> dict[StatementKey, FundedStatement]:
     """Return how far each of a period's statements can be settled now."""
     fee_refunds = +Counter({key: row.fee_paid_minor - row.fee_minor for key, row in run.statements.items()})
+    books = CoopBooks(tx, context)
     if fee_refunds:  # A return credits its fee even if that was never paid.
-        books = CoopBooks(tx, context)
         earlier = books.sum_statements(AccountingPeriod(0, period.first - 1))
         overall = books.sum_statements(AccountingPeriod(0, MAX_MONTH))
         for key, credit_minor in fee_refunds.items():
@@ -91,12 +91,16 @@ def load_funding(
             arrears_minor = max(0, before.fee_minor - before.fee_paid_minor)
             paid_minor = overall.get(key, MemberStatement()).fee_paid_minor
             fee_refunds[key] = max(0, min(credit_minor - arrears_minor, paid_minor))
-    funded = fund_statements(run, fee_refunds)
-    if payable := {key for key, row in funded.items() if row.transfer_minor > 0}:
-        previous_year = AccountingPeriod(max(0, period.first - 100), period.first - 1)  # Months are YYYYMM.
-        for key, statement in load_statements(tx, context, previous_year).statements.items():
-            if key in payable and statement.outstanding_minor < 0:
-                funded[key] = funded[key].withhold_arrears(key[0], -statement.outstanding_minor)
+    if not run.lines and all(row.outstanding_minor <= 0 for row in run.statements.values()):
+        return fund_statements(run, fee_refunds)
+    year = books.build_statements(AccountingPeriod(max(0, period.first - 100), period.first - 1))  # Months are YYYYMM.
+    arrears = {key: -row.outstanding_minor for key, row in year.statements.items() if row.outstanding_minor < 0}
+    months = sorted({line.month for line in year.lines}) if arrears else []
+    earlier_runs = (books.build_statements(AccountingPeriod(month, month)) for month in months)
+    funded = fund_statements(run, fee_refunds, sum_unpaid_claims(earlier_runs))
+    for key in arrears.keys() & funded.keys():
+        if funded[key].transfer_minor > 0:
+            funded[key] = funded[key].withhold_arrears(key[0], arrears[key])
     return funded
 
 

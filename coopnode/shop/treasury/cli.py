@@ -113,7 +113,12 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
                     f"Without payment from {row.awaited_member_name}, {row.member_name} has to pay in "
                     f"{row.uncovered.text} for other members."
                 )
-            if row.withheld.minor:
+            if row.withheld.minor < 0:
+                output.print_line(
+                    f"{row.member_name} need not pay {format_minor(-row.withheld.minor, row.currency)} of this "
+                    f"until {row.awaited_member_name} has paid for earlier months."
+                )
+            elif row.withheld.minor:
                 output.print_line(
                     f"Pay {row.member_name} {row.payable.text} now. "
                     f"{row.withheld.text} waits for payment from {row.awaited_member_name}."
@@ -260,7 +265,7 @@ def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:
     output.print_line(f"Recorded: {amount} {direction} the member. The entry is visible to all members.")
     if result.warning:
         output.print_line(str(result.warning))
-    if result.withheld.minor:
+    if result.withheld.minor > 0:
         output.print_line(f"Do not pay the other {result.withheld.text} yet: the co-op has not received it.")
     output.print_publication_status(result.publication)
 

@@ -18,6 +18,8 @@ StatementKey = tuple[bytes, str]
 """A member ID and a currency."""
 _Debts = dict[StatementKey, dict[StatementKey, int]]
 """Amounts by debtor and creditor."""
+_Claims = Mapping[tuple[StatementKey, StatementKey], int]
+"""Amounts by creditor and debtor."""
 
 
 class FundedStatement(NamedTuple):
@@ -32,10 +34,16 @@ class FundedStatement(NamedTuple):
     """What this member's creditors lack although no payment is due, because it was set off against unpaid claims."""
     unpaid_claims: Mapping[bytes, int]
     """What each debtor has yet to pay in for this member, whether or not it is set off."""
+    deferred_minor: int
+    """Debts that are not due yet, because their creditors have not paid this member for earlier months."""
+    deferred_claims_minor: int
+    """The other members' debts to this one that wait for the same reason."""
 
     @property
     def transfer_minor(self) -> int:
         """What the co-op can pay now or, if negative, what the member has to pay."""
+        if self.statement.outstanding_minor < 0:
+            return min(0, self.statement.outstanding_minor + self.deferred_minor)
         payout_minor = min(self.statement.outstanding_minor + self._open_fee_minor, self.max_payout_minor)
         fee_minor = max(self._open_fee_minor, -self.max_fee_refund_minor)
         return min(self.statement.outstanding_minor, max(0, payout_minor - fee_minor))
@@ -56,7 +64,8 @@ class FundedStatement(NamedTuple):
         return bool(self.transfer_minor or (self.list_entries() and not self.is_waiting))
 
     def withhold_arrears(self, member_id: bytes, arrears_minor: int) -> FundedStatement:
-        """Withhold from the payout what its member owes for earlier months."""
+        """Withhold from the payout what its member owes for earlier months, unless their creditors already do."""
+        arrears_minor = max(0, arrears_minor - self.deferred_claims_minor)
         payout_minor = self.max_payout_minor - min(arrears_minor, self.transfer_minor, self.max_payout_minor)
         return self._replace(max_payout_minor=payout_minor, debtor_ids=self.debtor_ids | {member_id})
 
@@ -82,16 +91,27 @@ class FundedStatement(NamedTuple):
         return self.statement.fee_minor - self.statement.fee_paid_minor
 
 
-def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) -> dict[StatementKey, FundedStatement]:
+def fund_statements(
+    run: StatementRun, fee_refunds: Mapping[StatementKey, int], earlier_claims: _Claims | None = None
+) -> dict[StatementKey, FundedStatement]:
     """Pass what each member has paid in on to their creditors, in proportion if it is not enough.
 
-    *fee_refunds* are the fee credits that may be paid back.
+    *fee_refunds* are the fee credits that may be paid back. A debt waits as far as its debtor has *earlier_claims*
+    on its creditor, so that nobody has to pay back money that never reached them.
     """
     debts = _sum_debts(run.lines)
+    deferred = _defer_debts(debts, earlier_claims or {})
     funds = {key: row.net_paid_minor + row.rebate_minor for key, row in run.statements.items()}
     unpassed = Counter[StatementKey]()
-    unpaid_claims = defaultdict[StatementKey, dict[bytes, int]](dict)
+    unpaid_claims = defaultdict[StatementKey, Counter[bytes]](Counter)
     awaited: dict[StatementKey, set[bytes]] = {}
+    deferred_claims = Counter[StatementKey]()
+    for debtor, amounts in deferred.items():
+        for creditor, debt_minor in amounts.items():
+            unpaid_claims[creditor][debtor[0]] = debt_minor
+            deferred_claims[creditor] += debt_minor
+            awaited.setdefault(debtor, set()).add(creditor[0])
+            awaited.setdefault(creditor, set()).add(creditor[0])
     overdrawn = Counter[str]()
     overdrawn_by: dict[str, set[bytes]] = {}
     for key in _cancel_cycles(debts, run.statements):
@@ -110,7 +130,7 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
         for creditor, debt_minor in debts[key].items():
             share_minor = debt_minor * passed_minor // owed_minor
             funds[creditor] += share_minor
-            unpaid_claims[creditor][member_id] = debt_minor - share_minor
+            unpaid_claims[creditor][member_id] += debt_minor - share_minor
             if passed_minor < owed_minor:
                 awaited.setdefault(creditor, set()).update(debtor_ids)
     unconfirmed = _sum_unconfirmed_credits(run.discrepancies)
@@ -122,9 +142,39 @@ def fund_statements(run: StatementRun, fee_refunds: Mapping[StatementKey, int]) 
         debtor_ids = awaited.get(key) or overdrawn_by.get(currency, {member_id})
         uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor >= 0 else 0
         funded[key] = FundedStatement(
-            statement, payout_minor, fee_refunds.get(key, 0), debtor_ids, uncovered_minor, unpaid_claims[key]
+            statement,
+            payout_minor,
+            fee_refunds.get(key, 0),
+            debtor_ids,
+            uncovered_minor,
+            unpaid_claims[key],
+            sum(deferred[key].values()),
+            deferred_claims[key],
         )
     return funded
+
+
+def sum_unpaid_claims(runs: Iterable[StatementRun]) -> _Claims:
+    """Return what members have, on balance, yet to pay in for each other on monthly *runs*, oldest first."""
+    claims = Counter[tuple[StatementKey, StatementKey]]()
+    for run in runs:
+        for creditor, funded in fund_statements(run, {}, +claims).items():
+            for member_id, claim_minor in funded.unpaid_claims.items():
+                debtor = member_id, creditor[1]
+                claims[creditor, debtor] += claim_minor
+                claims[debtor, creditor] -= claim_minor
+    return +claims
+
+
+def _defer_debts(debts: _Debts, claims: _Claims) -> _Debts:
+    """Remove from *debts*, and return, what each debtor's own claim on that creditor covers."""
+    deferred: _Debts = defaultdict(dict)
+    for (debtor, creditor), claim_minor in claims.items():
+        if debt_minor := debts[debtor].pop(creditor, 0):
+            deferred[debtor][creditor] = min(debt_minor, claim_minor)
+            if debt_minor > claim_minor:
+                debts[debtor][creditor] = debt_minor - claim_minor
+    return deferred
 
 
 def _sum_unconfirmed_credits(discrepancies: Iterable[StatementDiscrepancy]) -> Counter[StatementKey]:

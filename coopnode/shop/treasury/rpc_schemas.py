@@ -205,7 +205,7 @@ class MemberStatementView(NamedMember):
     balance: PriceSchema
     outstanding: PriceSchema
     withheld: PriceSchema
-    """The part of `outstanding` for which the co-op has not received the money."""
+    """The part of `outstanding` that waits for another payment to the co-op."""
     payable: PriceSchema
     """The rest of `outstanding`."""
     uncovered: PriceSchema

@@ -8,18 +8,19 @@ from random import Random
 from coopnode.protocol.treasury.journal import FEE_KINDS, INCOME_KINDS
 from coopnode.protocol.treasury.sales_reports import BilledAmounts
 from coopnode.protocol.treasury.statements import MemberStatement, StatementLine, StatementRun
-from coopnode.shop.treasury.funding import FundedStatement, fund_statements
+from coopnode.shop.treasury.funding import FundedStatement, fund_statements, sum_unpaid_claims
 
 
 class Month:
     """Members are letters, and the debt `ab` is what a owes b."""
 
-    def __init__(self, **debts: int) -> None:
+    def __init__(self, *earlier: Month, **debts: int) -> None:
+        self.earlier = earlier
         self.debts = debts
         self.rows = defaultdict[str, MemberStatement](MemberStatement)
 
-    def fund(self, name: str) -> FundedStatement:
-        for member in {name, *self.rows, *"".join(self.debts)}:
+    def build_run(self, *names: str) -> StatementRun:
+        for member in {*names, *self.rows, *"".join(self.debts)}:
             bought_minor = sum(minor for pair, minor in self.debts.items() if pair[0] == member)
             sold_minor = sum(minor for pair, minor in self.debts.items() if pair[1] == member)
             self.rows[member].trade_minor = sold_minor - bought_minor
@@ -28,7 +29,11 @@ class Month:
             for pair, minor in self.debts.items()
         )
         statements = {(member.encode(), "EUR"): row for member, row in sorted(self.rows.items())}
-        return fund_statements(StatementRun(statements, lines, ()), {})[name.encode(), "EUR"]
+        return StatementRun(statements, lines, ())
+
+    def fund(self, name: str) -> FundedStatement:
+        claims = sum_unpaid_claims(map(Month.build_run, self.earlier))
+        return fund_statements(self.build_run(name), {}, claims)[name.encode(), "EUR"]
 
     def settle(self, name: str) -> int:
         funded = self.fund(name)
@@ -71,15 +76,29 @@ def test_unpaid_sale_pays_no_fee() -> None:
     assert (list(map(month.settle, "ab")), month.rows["b"].fee_paid_minor) == ([-100, 0], 101)
 
 
+def test_debt_to_a_member_in_arrears_waits_and_does_not_reach_their_accomplice() -> None:
+    january = Month(ba=100)
+    february = Month(january, ab=70, ad=30, bc=70)
+    march = Month(january, february, ab=50)
+    assert list(map(february.settle, "abcd")) == [-30, 0, 0, 30]
+    assert march.fund("a").transfer_minor == -20
+    january.settle("b")
+    assert list(map(february.settle, "ac")) == [-70, 70]
+
+
 def draw_debts(rng: Random, names: str) -> dict[str, int]:
     return {"".join(rng.sample(names, 2)): rng.choice((1, 70, 100, 10**15)) for _ in range(rng.randint(0, 12))}
 
 
 def test_honest_members_settle_in_full_in_any_order() -> None:
     for rng in map(Random, range(100)):
-        month = Month(**draw_debts(rng, "abcde"))
+        earlier = Month(**draw_debts(rng, "abcde"))
+        month = Month(earlier, **draw_debts(rng, "abcde"))
         for name in "abcde":
             month.rows[name].fee_minor = rng.randint(0, 120)
+        for name in rng.sample("abcde", 5):
+            month.settle(rng.choice("abcde"))
+            earlier.settle(name)
         for name in 2 * rng.sample("abcde", 5):
             month.settle(name)
         assert not any(row.get_settlement_entries() for row in month.rows.values())

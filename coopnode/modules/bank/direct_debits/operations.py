@@ -102,10 +102,10 @@ def get_collection_plan(tx: Transaction, context: NodeContext, request: GetColle
     catalog = CatalogReader(tx, context)
     lines = []
     run = billing_statements.load_statements(tx, context, period)
-    for (member_id, currency), statement in run.statements.items():
-        if currency == CURRENCY and statement.outstanding_minor < 0 and not run.is_reopened(member_id, currency):
+    for (member_id, currency), funded in billing_statements.load_funding(tx, context, period, run).items():
+        if currency == CURRENCY and funded.transfer_minor < 0 and not run.is_reopened(member_id, currency):
             status = _get_status(load_mandate(mailbox, context.member_id, member_id), period.last)
-            amount = PriceSchema.from_minor(-statement.outstanding_minor, CURRENCY)
+            amount = PriceSchema.from_minor(-funded.transfer_minor, CURRENCY)
             name = catalog.get_member_name(member_id)
             lines.append(CollectionLine(member_id.hex(), name, amount, status, _STATUS_TEXTS[status]))
     files = [
