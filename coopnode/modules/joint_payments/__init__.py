@@ -23,7 +23,7 @@ MODULE = Module(
         "seller": ["quote_collection", "require_receipt", "take_over_sale"],
         "books": ["list_ledger_entries", "order_changed"],
         "licenses": ["list_destinations"],
-        "hooks": ["list_obligations", "list_tasks"],
+        "hooks": ["list_obligations", "list_retained_records", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
     order_texts=[NOBODY_COLLECTS, NOT_PLACED],

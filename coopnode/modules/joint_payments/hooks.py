@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
+from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.modules.joint_payments.views import list_accounts
 from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
 from coopnode.shop.payments.status import OPEN_STATUSES
 
@@ -34,3 +36,13 @@ def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTa
     for statuses, title in titles.items():
         count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True, payment_statuses=statuses))
         yield hooks.MemberTask(title, count, "/admin/payments/joint", "payments:read")
+    count = tx.table(CollectingTable).count_due_refunds(context.member_id)
+    yield hooks.MemberTask(
+        _("Refunds to agree with your collector"), count, "/admin/orders?payment=refund_due", "orders:read"
+    )
+
+
+@guest_hooks.list_retained_records.implement
+def list_retained_records(tx: Transaction) -> guest_hooks.BuyerRecords:
+    """Keep the details of the buyers who are owed money."""
+    return guest_hooks.BuyerRecords(order_ids=tx.table(CollectingTable).list_orders_to_refund())

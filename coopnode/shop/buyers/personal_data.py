@@ -81,7 +81,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     open_tokens = []
     for token in order_history.list_access_tokens(tx, context, account_id):
         rows = tx.table(OrderTable).list_by_cart(checkout.hash_access_token(token))
-        if all(map(_is_finished, rows)):
+        if all(map(_is_finished, rows)) and not checkout.is_refundable(tx, context, rows):
             checkout.erase_checkout(mailbox, rows)
         else:
             open_tokens.append(token)

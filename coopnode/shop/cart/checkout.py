@@ -453,6 +453,16 @@ def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -
     erase_checkout(mailbox, list_checkout_orders(tx, context, access_token))
 
 
+def is_refundable(tx: Transaction, context: NodeContext, orders: Sequence[OrderRow]) -> bool:
+    """Return whether this member holds money of a checkout's joint payment that no accepted order needs."""
+    states = [order_operations.load_order(tx, row.thread_id) for row in orders]
+    payment = next(filter(None, (find_joint_payment(tx, context, order) for order in states)), None)
+    if payment is None:
+        return False
+    collected_minor = sum(order.collected_minor for order in states)
+    return payment.balance_due_minor < 0 or payment.paid_minor - payment.refunded_minor > collected_minor
+
+
 def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     """Erase a guest's personal data from the orders of one checkout, and invalidate its access token.
 
@@ -460,6 +470,8 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     delivered, without name and address.
     """
     tx = mailbox.tx
+    if is_refundable(tx, mailbox.context, orders):
+        raise InvalidInputError("Part of the payment would be due back. Delete this data after the refund or delivery.")
     erasure_request = _("Please delete my name and address as soon as the law allows.")
     for row in orders:
         if row.side != GUEST_SIDE:

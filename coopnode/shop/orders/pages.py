@@ -177,7 +177,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Erase a guest's personal data."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token = request.match_info["access_token"]
-        await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token))
+        try:
+            await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token))
+        except InvalidInputError as error:
+            return await render_orders(request, access_token, translate_message(error))
         return mark_no_store(see_other("/cart/erased"))
 
     async def show_erased(request: web.Request) -> web.Response:

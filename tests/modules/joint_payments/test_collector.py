@@ -44,8 +44,8 @@ def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
     members.env.net.close()
 
 
-def list_tasks(coop: CollectingCoop) -> list[str]:
-    context = coop.env.net["bert"].context
+def list_tasks(coop: CollectingCoop, name: str = "bert") -> list[str]:
+    context = coop.env.net[name].context
     return context.database.read(lambda tx: [title for title, count, *_ in hooks.list_tasks(tx, context) if count])
 
 
@@ -84,7 +84,11 @@ def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoo
     coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=100, method="cash")
     assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refund_due", "paid"], -500)
     assert coop.get_debt("anna") == 2_380
+    assert list_tasks(coop, "anna") == ["Refunds to agree with your collector"]
+    with pytest.raises(InvalidInputError, match="would be due back"):
+        coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert list_tasks(coop, "anna") == []
     assert (coop.list_statuses(cart), coop.get_debt("anna"), coop.get_debt("cara")) == (["paid"] * 2, 1_880, 1_190)
 
 
@@ -237,6 +241,18 @@ def test_erasing_the_guest_keeps_the_debt_and_its_proof(coop: CollectingCoop) ->
     assert not coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
 
 
+def test_guest_is_kept_until_their_refund_is_paid(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    coop.import_transfer(cart, 3_000)
+    set_time(coop.env, "2029-01-05T09:00Z")
+    coop.env.post.run_maintenance()
+    assert "Gil" in coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    set_time(coop.env, "2029-02-05T09:00Z")
+    coop.env.post.run_maintenance()
+    assert not coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
+
+
 def test_driver_collects_the_whole_cart_at_the_door(coop: CollectingCoop) -> None:
     coop.run("bert", SetShippingMethod, name="van", fee_minor=0, currency="EUR")
     coop.run("bert", AddPaymentMethod, method={"kind": "door"})
@@ -381,7 +397,7 @@ def test_one_orders_money_does_not_secure_anothers_refund(coop: CollectingCoop) 
     assert [len(view["advances"]) for view in views] == [1, 0]
 
 
-def test_repaid_refund_does_not_hide_takings_that_never_arrived(coop: CollectingCoop) -> None:
+def test_refund_of_takings_that_never_arrived_is_due_only_once_they_are_paid_in(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
     set_time(coop.env, "2028-01-05T09:00Z")
@@ -389,6 +405,9 @@ def test_repaid_refund_does_not_hide_takings_that_never_arrived(coop: Collecting
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="23.80")
     publish_all_accounts(coop.env.post)
     assert coop.get_debt("anna") == 0
+    with pytest.raises(InvalidInputError, match="awaits this money from bert"):
+        coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")
+    coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
     paid = coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")["amount"]["minor"]
     assert coop.get_debt("anna") == -paid > 2_000
 
