@@ -68,6 +68,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     middlewares: list[Middleware] = [
         request_metrics.create_middleware(),
         fair_queue.create_fair_queue_middleware(),
+        responses.cookie_limit_middleware,
         responses.locale_middleware,
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,

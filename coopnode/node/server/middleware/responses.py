@@ -42,6 +42,8 @@ from coopnode.node.storage import StaleDatabaseError, StorageError, StorageUnava
 log = logging.getLogger(__name__)
 MAX_HEADER_BYTES = 32 * 1024
 """For all headers together."""
+MAX_COOKIES = 400
+"""Browsers keep about 180 for a site."""
 MAX_QUERY_PARAMETERS = 1_000
 FORWARDED_QUERY_FACTOR = 20
 """How many times a client's rate limit applies to forwarded queries, which one node sends for all its buyers."""
@@ -77,6 +79,7 @@ _HEADER_FORMATS = {
 """Content-Type goes to Python's email parser, which recurses on comments and decodes RFC 2047 and RFC 2231 values."""
 _MODULE_API_PATHS = [path for module in get_modules().values() for path in module.api_paths]
 _API_PATHS = ("/api/", "/coop/", "/gossip/", "/circuit/", *_MODULE_API_PATHS)
+_COOKIE_SEPARATOR = re.compile(r";\s*|\s+")
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 
 
@@ -105,6 +108,14 @@ async def add_security_headers(request: web.Request, response: web.StreamRespons
         response.headers["Content-Security-Policy"] = "default-src 'none'; frame-ancestors 'none'"
     else:
         response.headers.setdefault("Content-Security-Policy", DEFAULT_CSP)  # the verification page sets its own
+
+
+@web.middleware
+async def cookie_limit_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Refuse thousands of cookies, whose parsing takes 50 ms. The answer is plain, because error pages read cookies."""
+    if len(_COOKIE_SEPARATOR.split(request.headers.get(hdrs.COOKIE, ""), MAX_COOKIES)) > MAX_COOKIES:
+        return web.Response(status=431, text="Too many cookies. Delete those of this site and try again.")
+    return await handler(request)
 
 
 @web.middleware
