@@ -65,6 +65,7 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
                 response = await shop.request("POST", path, data=data, headers={"Content-Type": content_type})
                 assert expected in response.text, (path, content_type)
             assert (await shop.get("/", headers={f"X-{number}": "a" * 8_000 for number in range(5)})).status == 431
+            assert (await shop.get("/", headers={"Cookie": "a " * 3_000})).status == 431
             report = AttackReport()
             odd_requests = [
                 HttpInput("GET", "/", headers={"Expect": "\udcff"}),
