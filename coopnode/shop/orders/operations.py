@@ -29,6 +29,7 @@ from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.payments import has_payment
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import hooks as guest_hooks
@@ -442,6 +443,7 @@ def send_order_event(
         fields = {**fields, "shipping_method": index}
     _validate_event(order, side, kind, fields)
     _check_payment_date(mailbox.context, fields)
+    _check_payment_id(order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS and not fields.keys() & {"method", "currency"}:
         _leave_to_collector(mailbox, order, kind, fields, keep_price=keep_price)
         return
@@ -517,6 +519,11 @@ def _check_reminder(tx: Transaction, order: OrderState) -> None:
         )
     if account:
         destinations.require_confirmed(tx, get_detail_key(ACCOUNT_DETAIL, account))
+
+
+def _check_payment_id(order: OrderState, fields: Mapping[str, Any]) -> None:
+    if (payment_id := fields.get("payment_id")) and has_payment(order, payment_id):
+        raise InvalidInputError("Payment '{id}' is already recorded.", id=payment_id, code="duplicate_payment")
 
 
 def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:
