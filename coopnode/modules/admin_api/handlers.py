@@ -165,6 +165,7 @@ def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeRe
             reason=change.reason,
             note=body.note,
             counted_at_ms=body.counted_at_ms,
+            skip_outdated=True,
         )
     )
     return _load_changed_stock(call, result.sku, result.previous_milli)
@@ -172,7 +173,7 @@ def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeRe
 
 def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.StockBatchResult:
     changes = [_parse_stock_change(change.sku, change) for change in body.changes]
-    result = call.execute(ChangeStock(changes, body.stop_at_zero, body.note, body.counted_at_ms))
+    result = call.execute(ChangeStock(changes, body.stop_at_zero, body.note, body.counted_at_ms, skip_outdated=True))
     levels = [_load_changed_stock(call, level.sku, level.previous_milli) for level in result.levels]
     return schemas.StockBatchResult(levels=levels)
 

@@ -17,7 +17,7 @@ from coopnode.common.schemas import (
     describe_field,
 )
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.inventory.rpc_schemas import CountTimeMs, StatedReason, StockNote
+from coopnode.node.inventory.rpc_schemas import StatedReason, StockNote
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkStep
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
@@ -148,8 +148,10 @@ _SignedQuantity = Annotated[
     int | Annotated[str, Meta(extra_json_schema={"format": "decimal"})] | float,
     describe_field('Units of sale, with up to three decimals: 2 or "0.35". The strings "+5" and "-2" are deltas.'),
 ]
+# The minimum rejects a time in seconds.
 _CountedAt = Annotated[
-    CountTimeMs | None, describe_field("When `quantity` was true. Later sales and receipts are applied to it.")
+    Annotated[int, Meta(ge=10**12, le=2**53)] | None,
+    describe_field("When `quantity` was true. Later sales and receipts are applied to it, and a later count wins."),
 ]
 
 
@@ -157,7 +159,9 @@ class StockFields(AdminInput, frozen=True, kw_only=True):
     """A new stock level, or a change to it."""
 
     quantity: _SignedQuantity | None = None
-    available: Annotated[bool | None, describe_field("For a product whose quantity is not tracked.")] = None
+    available: Annotated[
+        bool | None, describe_field("Discards the quantity and stops tracking it. True sells without limit.")
+    ] = None
     delta: Annotated[int | Decimal | None, describe_field("Added to the quantity; negative for a sale.")] = None
     reason: Annotated[StatedReason | None, describe_field("Default: import, or adjustment for a delta.")] = None
 

@@ -275,7 +275,9 @@ def set_stock(tx: Transaction, context: NodeContext, request: schemas.SetStock) 
     change = schemas.StockChange(
         request.sku, request.quantity_milli, request.available, request.delta_milli, request.reason
     )
-    batch = schemas.ChangeStock([change], note=request.note, counted_at_ms=request.counted_at_ms)
+    batch = schemas.ChangeStock(
+        [change], note=request.note, counted_at_ms=request.counted_at_ms, skip_outdated=request.skip_outdated
+    )
     try:
         result = change_stock(tx, context, batch)
     except NotFoundError as error:

@@ -107,6 +107,7 @@ class SetStock(RpcRequest[StockChanged], tag="stock.set"):
     reason: StatedReason | None = None
     note: StockNote = ""
     counted_at_ms: CountTimeMs | None = None
+    skip_outdated: bool = False
 
 
 class StockChange(Struct):
@@ -151,6 +152,8 @@ class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
     """When the quantities were true. What has been sold or received since is applied to them."""
     idempotency_key: str = ""
     """A product that a request with this key has changed is not changed again."""
+    skip_outdated: bool = False
+    """Skip counts older than the product's latest. Not for forms, which only know when they were opened."""
 
     @property
     def sku(self) -> str:

@@ -32,6 +32,7 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
     levels: dict[str, ChangedStockLevel] = {}
     deficits: dict[str, int] = {}
     edits = []
+    counted_at_ms = request.counted_at_ms if request.skip_outdated else None
     for change in request.changes:
         sku = change.sku
         if reference and (done := tx.stock_movements.find(sku, reference)):
@@ -43,9 +44,13 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
             deficits[sku] = stock_ledger.load_deficit(tx, sku, quantity_milli)
         level = levels[sku]
         cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
+        if counted_at_ms and change.delta_milli is None and stock_ledger.is_count_outdated(tx, sku, counted_at_ms):
+            continue
         after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
         deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
-        edit = StockEdit(sku, level.quantity_milli, after_milli, cause, deltas, change.available)
+        edit = StockEdit(
+            sku, level.quantity_milli, after_milli, cause, deltas, change.available, counted_at_ms=counted_at_ms
+        )
         edits.append(edit if deficit_milli == deficits[sku] else replace(edit, deficit_milli=deficit_milli))
         deficits[sku] = deficit_milli
         level.quantity_milli = after_milli

@@ -75,6 +75,8 @@ class StockEdit(Struct, frozen=True):
     location: str = ""
     deficit_milli: int | None = None
     """The new deficit, if it has changed. See `load_deficit`."""
+    counted_at_ms: int | None = None
+    """When a count or import was true, if that was before now."""
 
 
 def load_quantity(tx: Transaction, context: NodeContext, sku: str, location: str = "") -> int | None:
@@ -89,6 +91,11 @@ def load_deficit(tx: Transaction, sku: str, quantity_milli: int | None) -> int:
     if quantity_milli != 0:
         return 0
     return sum(row.deficit_milli for row in tx.stock_movements.list_latest(sku, 1))
+
+
+def is_count_outdated(tx: Transaction, sku: str, counted_at_ms: int) -> bool:
+    """Return whether a product's quantity has been stated for a later time."""
+    return any(row.counted_at_ms > counted_at_ms for row in tx.stock_movements.list_latest(sku, 1))
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:
@@ -119,8 +126,19 @@ def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit
 def record_edits(tx: Transaction, edits: Sequence[StockEdit], now_ms: int) -> None:
     """Only record the movements. This is for imports, which queue their records in blocks."""
     for edit in edits:
-        if not edit.location and (edit.before_milli != edit.after_milli or edit.deficit_milli is not None):
+        if edit.location:
+            continue
+        if edit.before_milli != edit.after_milli or edit.deficit_milli is not None:
             _append(tx, edit, now_ms)
+        elif counted_at_ms := _get_count_time(edit, now_ms):
+            # A count that confirms the quantity is no movement, but still outdates earlier counts.
+            for last in tx.stock_movements.list_latest(edit.sku, 1):
+                tx.stock_movements.save(replace(last, counted_at_ms=counted_at_ms))
+
+
+def _get_count_time(edit: StockEdit, now_ms: int) -> int:
+    """Return 0 for a relative change. Never in the future, so that a fast clock cannot block later counts."""
+    return min(edit.counted_at_ms or now_ms, now_ms) if edit.cause.reason in ABSOLUTE_REASONS else 0
 
 
 def record_large_import(tx: Transaction, cause: StockCause, now_ms: int) -> None:
@@ -132,8 +150,10 @@ def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
     cause = edit.cause
     number = 1
     before_milli = edit.before_milli
+    counted_at_ms = _get_count_time(edit, now_ms)
     for last in tx.stock_movements.list_latest(edit.sku, 1):
         number = last.number + 1
+        counted_at_ms = counted_at_ms or last.counted_at_ms
         is_same_source = last.reason == cause.reason == StockReason.IMPORT and last.author == cause.author
         if is_same_source and last.number >= MAX_UNMERGED and edit.sku != _MANY_PRODUCTS:
             number = last.number
@@ -149,6 +169,7 @@ def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
         cause.note,
         cause.reference,
         edit.deficit_milli or 0,
+        counted_at_ms,
     )
     tx.stock_movements.save(row)
     if number % PRUNE_INTERVAL == 0:

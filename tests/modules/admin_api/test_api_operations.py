@@ -82,6 +82,44 @@ async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:
     ]
 
 
+async def test_latest_count_wins_in_any_order_of_arrival(market: OrderEnvironment) -> None:
+    start_ms = market.net["anna"].context.env.now_ms()
+    market.net.clock.tick(minutes=10)
+
+    def count(quantity: int, minute: int) -> dict[str, int]:
+        return {"quantity": quantity, "counted_at_ms": start_ms + 60_000 * minute}
+
+    async with serve_shop(market) as shop:
+        for body, expected in (
+            (count(20, 2), 20),
+            (count(70, 1), 20),
+            (count(30, 3), 30),  # taken before the first one arrived
+            (count(30, 5), 30),  # confirms the quantity
+            ({"delta": -1}, 29),
+            (count(70, 4), 29),
+            ({"quantity": 12}, 12),
+            (count(70, 9), 12),
+            (count(15, 600), 15),  # from a fast clock
+            (count(16, 11), 16),
+        ):
+            assert (await shop.json("PUT /stock/flour", body))["quantity"] == expected, body
+        changes = [{"sku": "flour", "quantity": 7}, {"sku": "flour", "delta": -1}, {"sku": "salt", "quantity": 7}]
+        await shop.json("POST /stock", {"changes": changes, "counted_at_ms": start_ms + 1})
+        assert (await shop.call("POST /stock", {"changes": changes, "counted_at_ms": start_ms // 1_000})).status == 400
+        assert await get_quantities(shop) == {"flour": 15, "salt": 7}
+
+
+async def test_repeated_payment_id_has_its_own_error_type(market: OrderEnvironment) -> None:
+    order = market.buy()
+    market.send_event("anna", order, "accept")
+    async with serve_shop(market) as shop:
+        for route in ("payments", "refunds"):
+            await shop.json(f"POST /orders/{order}/{route}", {"amount_minor": 950, "payment_id": route})
+            for amount in ({"amount_minor": 950}, {}):
+                response = await shop.call(f"POST /orders/{order}/{route}", {"payment_id": route, **amount})
+                assert response.json()["type"] == "urn:coopnode:problem:duplicate_payment"
+
+
 async def test_concurrent_sales_are_each_counted_once(market: OrderEnvironment) -> None:
     sale = {"changes": [{"sku": "flour", "delta": -1}]}
     async with serve_shop(market) as shop:

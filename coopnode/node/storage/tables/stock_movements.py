@@ -19,6 +19,7 @@ CREATE TABLE stock_movements (
     note TEXT NOT NULL,
     reference BLOB NOT NULL,
     deficit_milli INTEGER NOT NULL,
+    counted_at_ms INTEGER NOT NULL,
     PRIMARY KEY (sku, number)
 ) STRICT, WITHOUT ROWID;
 """
@@ -41,6 +42,8 @@ class StockMovementRow(Struct, frozen=True):
     """The ID of the order, or the idempotency key of the request."""
     deficit_milli: int = 0
     """How much was then sold but not there. The catalog has no negative quantities."""
+    counted_at_ms: int = 0
+    """When the latest count or import was true. Each movement passes it on to the next."""
 
     @property
     def change_milli(self) -> int:
