@@ -41,6 +41,7 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
         await page.get_by_label("Your message").fill("It comes before noon.")
         await page.get_by_role("button", name="Send", exact=True).click()
         await expect(page.get_by_text("It comes before noon.")).to_be_visible()
+        await page.locator("#next").get_by_role("button", name="Create invoice").click()
         await page.get_by_role("button", name="Complete order").click()
         await expect(page.get_by_text("completed").first).to_be_visible()
         await page.get_by_role("link", name="← All orders").click()

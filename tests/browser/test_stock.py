@@ -28,6 +28,19 @@ async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> No
     await expect(page.get_by_text("30 → 42")).to_be_visible()
 
     await page.goto(f"{shop.url}/admin/orders/new")
+    for row in range(1, 4):
+        await page.locator(f"[name=sku{row - 1}]").press_sequentially("4006381333931\n")
+        await expect(page.locator(f"[name=sku{row}]")).to_be_focused()
+    await page.locator("[name=quantity0]").fill("98")
+    await page.get_by_role("button", name="Show total").click()
+    await page.get_by_label("The goods are here").check()
+    await page.get_by_role("button", name="Show total").click()
+    total = page.get_by_role("status").filter(has_text="Total")
+    await expect(total).to_contain_text(f"{EGGS['price_minor']}.00")
+    for row in (1, 2):
+        await page.locator(f"[name=sku{row}]").clear()
+    await page.locator("[name=quantity0]").fill("1")
+    await expect(total).to_have_count(0)
     await product.fill("eggs free")
     await page.get_by_role("option", name="Free-range eggs").click()
     await expect(product).to_have_value("E6")

@@ -53,7 +53,7 @@ FIELD_LABELS: dict[str, str] = {
     "fulfillment": "Physical, digital or service",
     "weight_tolerance_percent": "Weight tolerance in percent",
     "deposit": "Deposit",
-    "weight_g": "Weight in grams",
+    "weight_g": "Shipping weight",
     "manufacturer_contact": "Manufacturer's name and address",
     "responsible_person": "Responsible person in the EU",
     "safety_information": "Warnings and safety information",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from enum import Enum
 from fractions import Fraction
 from itertools import islice
@@ -98,6 +98,7 @@ class _Finding(Enum):
     STALE_TIERS = Message("A quantity discount would cost more than the new price.")
     TIERS_REMOVED = Message("Quantity discounts would be removed, because the price has a new basis.")
     STOCK_JUMP = Message("A stock quantity would become unusually large.")
+    SOLD_AGAIN = Message("Stock would rise while orders are open. Subtract their goods, or they are sold twice.")
     EXTRA_LOCATION = Message("A quantity without a location would be added to the stock at your named locations.")
     SOLD_OUT = Message("Nearly all products would be sold out.")
 
@@ -105,7 +106,9 @@ class _Finding(Enum):
 class ImportDiff:
     """Counts what an import does to each product, and keeps examples of each kind. Add listings before stock."""
 
-    def __init__(self, max_examples: int) -> None:
+    def __init__(self, max_examples: int, waiting_skus: Container[bytes] = ()) -> None:
+        """*waiting_skus* are sold but still in the shop, so a file may count them as stock."""
+        self._waiting_skus = waiting_skus
         self._max_examples = max_examples
         self._examples: dict[ListingChangeKind, dict[bytes, ListingChange]] = {
             kind: {} for kind in ("new", "changed", "withdrawn", "missing")
@@ -332,6 +335,8 @@ class ImportDiff:
             old_milli and new_milli >= max(old_milli * MAX_STOCK_FACTOR, MIN_STOCK_JUMP_MILLI)
         ):
             finding = _Finding.STOCK_JUMP
+        elif new_milli > old_milli and sku in self._waiting_skus:
+            finding = _Finding.SOLD_AGAIN
         elif was_in_stock and not (new_milli or (after is not None and after.available)):
             finding = _Finding.SOLD_OUT
         else:

@@ -40,6 +40,7 @@ from coopnode.shop.imports.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.shop.imports.patch_merging import apply_patch
 from coopnode.shop.imports.rpc_schemas import ImportPreview
 from coopnode.shop.imports.sku_index import CompactIndex, normalize_sku, seek_similar_skus
+from coopnode.shop.orders.tables.orders import OrderTable
 
 T = TypeVar("T")
 BATCH_RECORDS = 2_000
@@ -109,7 +110,7 @@ class ImportPlanner:
         self._get_zone = cache(self._find_zone)
         # If the local catalog may be outdated, write every record so that all are applied to the newer version.
         self._is_current = context.publisher.phase is PublisherPhase.READY
-        self._diff = ImportDiff(MAX_EXAMPLES)
+        self._diff = ImportDiff(MAX_EXAMPLES, {sku.encode() for sku in tx.table(OrderTable).list_waiting_skus()})
         self._product_count = tx.inventory.count(InventoryFilter(is_published=True))
         record_count = max(self._product_count, *map(context.import_draft.count, (LISTING, STOCK)), 1)
         self._parts_per_batch = max(1, PART_COUNT * BATCH_RECORDS // record_count)

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from coopnode.common.country_defaults import has_eu_rules
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
+from coopnode.common.measures import WEIGHT
 from coopnode.common.money import parse_quantity
 from coopnode.common.text import slugify
 from coopnode.node.inventory import fields
@@ -31,7 +32,7 @@ from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
 from coopnode.node.inventory.html_to_text import html_to_text, truncate_utf8
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
-from coopnode.shop.imports.column_names import PriceColumn, describe_price_column, split_tax_basis
+from coopnode.shop.imports.column_names import PriceColumn, describe_price_column, normalize_name, split_tax_basis
 from coopnode.shop.imports.models import (
     DESCRIPTIVE_FIELDS,
     NOT_TAXABLE,
@@ -133,6 +134,8 @@ class ProductRowParser:
         self._parse_quantity = cache(partial(parse_quantity, decimal=decimal))
         self._parse_plain_stock = cache(lambda cell: self._parse_stock(TableRow(0, 0, {"quantity": cell})))
         self._parsers = self._build_parsers()
+        weight_words = normalize_name(names.get("weight_g", "")).split()
+        self._weight_unit = next((word for word in weight_words if WEIGHT.sizes.get(word, 1) != 1), "")
         self._families = {
             family: [name for name in names if name.startswith(f"{family}:")]
             for family in ("quantity", "image_urls", "attribute")
@@ -214,6 +217,8 @@ class ProductRowParser:
                     continue
                 if value or value not in ("", []):  # zero and False are values
                     listing[key] = value  # type: ignore[literal-required]
+        if self._weight_unit and cells.get("weight_g", "")[-1:].isdecimal():
+            cells["weight_g"] += f" {self._weight_unit}"
         if self._has_families:
             self._add_numbered_fields(row, listing)
         if price := cells.get("price"):

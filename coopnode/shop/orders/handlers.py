@@ -210,7 +210,20 @@ def _get_next_seller_action(order: OrderState) -> str:
         if is_unpaid and order.is_collected:
             return ""
         return OrderEventKind.CONFIRM_PAYMENT if is_unpaid else OrderEventKind.SHIPMENT.value
-    return OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else ""
+    if invoices.list_invoices_to_credit(order):
+        return OrderEventKind.CREDIT_NOTE
+    return OrderEventKind.INVOICE if _is_unbilled(order) else ""
+
+
+def _is_unbilled(order: OrderState) -> bool:
+    """Return whether the buyer has unpaid goods that cannot fall due, because they have no invoice."""
+    is_billed_elsewhere = order.is_centrally_billed or order.is_collected or payment_status.is_invoiced_monthly(order)
+    if is_billed_elsewhere or not any(line.uninvoiced for line in order.lines) or order.balance_due_minor <= 0:
+        return False
+    if order.status is OrderStatus.COMPLETED:
+        return True
+    is_by_invoice = payment_status.get_payment_kind(order) is events.PaymentKind.INVOICE
+    return is_by_invoice and not payment_status.is_paid_in_person(order) and payment_status.have_goods_left(order)
 
 
 def _has_replied_to_dispute(order: OrderState) -> bool:

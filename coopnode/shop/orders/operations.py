@@ -51,6 +51,7 @@ from coopnode.shop.orders import (
     views,
 )
 from coopnode.shop.orders import rpc_schemas as schemas
+from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments.drafts import build_refund_discount
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
@@ -434,8 +435,8 @@ def send_order_event(
     is_plain_invoice = kind is OrderEventKind.INVOICE and side is OrderSide.SELLER and not fields
     if is_plain_invoice and issuing.is_documented_at_counter(mailbox.tx, mailbox.context, order, billing):
         return  # Scripts for release 0.3 ask for the receipt.
-    if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
-        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and "shipment" not in fields:
+        _check_new_shipment(mailbox, order, fields)
     if "amendment" in fields:
         fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
     if kind is OrderEventKind.PLACE_ORDER:
@@ -473,17 +474,29 @@ def send_order_event(
         raise InvalidInputError(
             "Invalid order action: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    event = next(
-        candidate
-        for candidate in load_order(mailbox.tx, thread_id).history
-        if candidate.message.message_id == message.message_id
-    )
+    _follow_up(mailbox, thread_id, order, message.message_id)
+
+
+def _follow_up(mailbox: MessageBox, thread_id: bytes, before: OrderState, message_id: bytes) -> None:
+    """Raise InvalidInputError if an event was rejected. If the seller has removed goods, lower the shipping fee."""
+    order = load_order(mailbox.tx, thread_id)
+    event = next(candidate for candidate in order.history if candidate.message.message_id == message_id)
     if event.reason is not None:
         raise InvalidInputError(
             "This action is not possible now: {detail}.",
             detail=event.detail,
             code=event.reason.value,
         )
+    may_remove_goods = event.side is OrderSide.SELLER and event.kind in (OrderEventKind.ACCEPT, OrderEventKind.CANCEL)
+    if may_remove_goods and (amendment := repricing.reprice_after_shortfall(mailbox, before, order)):
+        recording.send_seller_event(mailbox, order, amendment)
+
+
+def _check_new_shipment(mailbox: MessageBox, order: OrderState, fields: Mapping[str, Any]) -> None:
+    if order.pending_amendment is not None:
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    if fields.get("status") == events.ShipmentStatus.READY:
+        repricing.check_pickup_tax(mailbox, order)
 
 
 def _leave_to_collector(

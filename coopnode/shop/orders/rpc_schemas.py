@@ -415,11 +415,25 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The one tax that it covers, if there are several."""
     note: str = ""
     """The customer's wishes, for the packer and the driver."""
+    correct_stock: bool = False
+    """The goods are there, so a stock quantity that is too low is raised first."""
 
     def list_permissions(self) -> list[Permission]:
-        """Recording the payment and the handover need their own permissions."""
-        further = {Permission.PAYMENTS_WRITE: self.is_paid, Permission.SHIPMENTS_WRITE: self.is_handed_over}
+        """Recording the payment, the handover and a stock correction need their own permissions."""
+        further = {
+            Permission.PAYMENTS_WRITE: self.is_paid,
+            Permission.SHIPMENTS_WRITE: self.is_handed_over,
+            Permission.STOCK_WRITE: self.correct_stock,
+        }
         return [self.permission, *(permission for permission, is_needed in further.items() if is_needed)]
+
+
+class PreviewOrder(RpcRequest[PriceSchema], tag="order.preview"):
+    """Return what a phone or counter order would cost, without entering it."""
+
+    permission = Permission.ORDERS_WRITE
+
+    draft: CreateOrder
 
 
 class CloseOrder(RpcRequest[OrderView], tag="order.close"):

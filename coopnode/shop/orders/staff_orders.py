@@ -16,16 +16,20 @@ from coopnode.common.i18n import to_date
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
+from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import normalize_code
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart import checkout
@@ -54,6 +58,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CustomerSummary,
     ListCustomers,
     OrderView,
+    PreviewOrder,
     WriteOffOrder,
 )
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -75,17 +80,7 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     if repeatable.order is not None:
         return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
     access_token = repeatable.access_token
-    customer = msgspec.to_builtins(request.customer)
-    fields = {"entered_by_seller": True, "language": context.config.language}
-    for name in customer.keys() & {"shipping_address", "billing_address"}:
-        customer[name].setdefault(
-            "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
-        )
-    if request.certificate.strip():
-        fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
-    draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
-    checkout.check_out(tx, context, access_token, [draft], customer, fields)
-    thread_id = checkout.list_checkout_orders(tx, context, access_token)[0].thread_id
+    thread_id = _request_quote(tx, context, request, repeatable)
 
     def send(kind: OrderEventKind, **data: object) -> None:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
@@ -108,6 +103,50 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     if request.is_paid and request.is_handed_over:
         send(OrderEventKind.COMPLETE)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) -> PriceSchema:
+    """Return an order's total from a real quote, which is then undone. Raises NodeError as `create_order` does."""
+    repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, context.env.random_bytes(16).hex())
+    tx.begin_savepoint()
+    try:
+        order = operations.load_order(tx, _request_quote(tx, context, request.draft, repeatable))
+        index = _check_quote(MessageBox(tx, context), order, request.draft)
+    finally:
+        tx.end_savepoint(roll_back=True)
+    total = compute_quote_total(order.quote or {}, index)
+    return PriceSchema.from_minor(total.total_minor, order.currency)
+
+
+def _request_quote(
+    tx: Transaction, context: NodeContext, request: CreateOrder, repeatable: checkout.RepeatableCheckout
+) -> bytes:
+    """Have this node quote an order to itself, and return the order's ID."""
+    access_token = repeatable.access_token
+    customer = msgspec.to_builtins(request.customer)
+    fields = {"entered_by_seller": True, "language": context.config.language}
+    for name in customer.keys() & {"shipping_address", "billing_address"}:
+        customer[name].setdefault(
+            "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
+        )
+    if request.certificate.strip():
+        fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
+    draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
+    if request.correct_stock:
+        _correct_stock(tx, context, request)
+    checkout.check_out(tx, context, access_token, [draft], customer, fields)
+    return checkout.list_checkout_orders(tx, context, access_token)[0].thread_id
+
+
+def _correct_stock(tx: Transaction, context: NodeContext, request: CreateOrder) -> None:
+    """Add to the stock what the order needs beyond it. Accepting the order publishes the change."""
+    changes = []
+    for sku, quantity in sum_by_sku((item.sku, decode_decimal(item.quantity)) for item in request.items).items():
+        needed_milli = int(quantity * 1_000)
+        stock_milli = load_quantity(tx, context, sku)
+        if stock_milli is not None and stock_milli < needed_milli:
+            changes.append(StockChange(sku, delta_milli=needed_milli - stock_milli))
+    queue_changes(tx, context, ChangeStock(changes))
 
 
 def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:
@@ -150,6 +189,17 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
     """Order the quote that this node has just given itself. Raises InvalidInputError if it is not what was entered."""
     order = operations.load_order(mailbox.tx, thread_id)
+    index = _check_quote(mailbox, order, request)
+    quote = order.quote or {}
+    default = (
+        events.PaymentKind.PICKUP if quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP else ""
+    )
+    payment = choose_payment_method(quote, {"shipping_method": index}, request.payment_method or default)
+    buyer_automation.place_order(mailbox, thread_id, order, index, payment)
+
+
+def _check_quote(mailbox: MessageBox, order: OrderState, request: CreateOrder) -> int:
+    """Return the index of the chosen shipping method. Raises InvalidInputError if the quote differs from the entry."""
     if (quote := order.quote) is None:
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     for sku, reason in quote.get("unavailable", ()):
@@ -166,11 +216,7 @@ def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) ->
             name=truncate_input(request.shipping_method),
             choices=", ".join(method["name"] for method in quote["shipping_methods"]),
         ).for_field("shipping_method")
-    default = (
-        events.PaymentKind.PICKUP if quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP else ""
-    )
-    payment = choose_payment_method(quote, {"shipping_method": index}, request.payment_method or default)
-    buyer_automation.place_order(mailbox, thread_id, order, index, payment)
+    return index
 
 
 def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCustomer) -> OrderView:
@@ -272,6 +318,7 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
 
 OPERATIONS = (
     mutation(CreateOrder, create_order),
+    mutation(PreviewOrder, preview_order),
     mutation(CorrectCustomer, correct_customer),
     mutation(CloseOrder, close_order),
     mutation(WriteOffOrder, write_off_order),

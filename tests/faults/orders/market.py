@@ -209,7 +209,8 @@ class SimulatedMarket:
         if order is None:
             return
         for side in (OrderSide.BUYER, OrderSide.SELLER):
-            if kind := order_handlers.get_next_action(order, side):
+            # An invoice moves no goods, and would delay the returns.
+            if (kind := order_handlers.get_next_action(order, side)) not in ("", OrderEventKind.INVOICE):
                 self.send_event(number, side, OrderEventKind(kind), whole=True)
                 return
         if order.status is OrderStatus.RECEIVED:

@@ -406,3 +406,14 @@ def test_quantity_without_a_location_is_not_silently_added_to_named_ones(shop: I
     outcome = shop.import_text("sku,quantity\nA1,9\nB1,4\n")
     assert not outcome.is_imported
     assert "named locations. Products affected: 1, such as B1." in str(outcome.questions[0])
+
+
+@pytest.mark.parametrize(
+    ("heading", "cell", "grams"),
+    [("Weight (lb)", "80", 36_287), ("Wt oz", "1.5", 42), ("kg", "2", 2_000), ("kg", "30 g", 30), ("Wt", "30", 30)],
+)
+def test_weight_has_the_unit_of_its_heading(shop: ImportingShop, heading: str, cell: str, grams: int) -> None:
+    mapping = shop.context.data_dir.path.parent / "stock.csv.columns.toml"
+    mapping.write_text(f'sku = "sku"\ntitle = "title"\nprice = "price"\n"{heading}" = "weight_g"\n')
+    shop.import_text(f"sku,title,price,{heading}\nC,Concrete,6.48,{cell}\n", confirm=True)
+    assert shop.get_listings()["C"]["weight_g"] == grams

@@ -46,6 +46,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, SetShippingMethod
+from tests.shop.imports.importing_shop import ImportingShop
 from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment, run
 
 
@@ -334,3 +335,43 @@ def test_order_is_found_as_people_quote_it(env: OrderEnvironment) -> None:
     number = enter(env, customer={"name": "Gil Müller", "phone": "+49 761 123456"})["number"]
     for query in ("+49761123456", "0761 123456", "Müller, Gil", "MUELLER", "muller", f"#{number}", "€5.00", "5,00 EUR"):
         assert [order["number"] for order in env.list_orders("anna", query=query)["orders"]] == [number], query
+
+
+@pytest.mark.parametrize(
+    ("action", "quantity", "total_minor"), [("cancel", 1, 6_750), ("cancel", 8, 2_000), ("accept", 2, 2_000)]
+)
+def test_goods_that_the_seller_removes_cost_no_freight(
+    env: OrderEnvironment, action: str, quantity: int, total_minor: int
+) -> None:
+    run(env, AddListing, sku="sand", listing=FLOUR | {"weight_g": 1_000}, quantity_milli=99_000)
+    run(env, SetShippingMethod, name="truck", fee_minor=1_500, currency="EUR", weight_rates=[[5_000, 4_500]])
+    limit = {"max_total_minor": 99_000, "currency": "EUR", "shipping_method": "truck"}
+    thread = env.buy(("sand", 90 if action == "accept" else 10), price_limit=limit)  # 90 unpaid ones have to wait
+    env.send_event("anna", thread, action, lines=[[0, quantity]])
+    assert env.view_order("bert", thread)["total"]["minor"] == total_minor
+
+
+def test_goods_on_credit_need_attention_until_they_are_invoiced(env: OrderEnvironment) -> None:
+    order = enter(env, payment_method="invoice", is_handed_over=True, customer=CUSTOMER | {"phone": "041 111"})
+    assert order["next_action"] == "invoice"
+    assert run(env, SubmitOrderAction, order=order["id"], action="invoice")["next_action"] == ""
+    order = enter(env, is_handed_over=True)
+    assert run(env, SubmitOrderAction, order=order["id"], action="complete")["next_action"] == "invoice"
+    assert run(env, SubmitOrderAction, order=order["id"], action="confirm_payment")["next_action"] == ""
+
+
+def test_staff_can_sell_goods_that_the_stock_lacks(env: OrderEnvironment) -> None:
+    for quantity, left in ((10, "40"), (41, "0"), (2, "0")):
+        assert enter(env, quantity, correct_stock=True)["number"]
+        assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
+
+
+def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) -> None:
+    shop = ImportingShop(env.net)
+    order = enter(env, 10)
+    assert shop.import_text("sku,quantity\nflour,39\n").is_imported
+    for status in ("ready", "delivered"):
+        for text in ("sku,quantity\nflour,50\n", "sku,title,price,quantity\nflour,Flour,2.50,50\n"):
+            assert "sold twice" in str(shop.import_text(text).questions[0])
+        run(env, SubmitOrderAction, order=order["id"], action="shipment", data={"shipment": 1, "status": status})
+    assert shop.import_text("sku,quantity\nflour,50\n").is_imported

@@ -20,7 +20,7 @@ from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import buyer_automation, customers
-from coopnode.shop.orders.rpc_schemas import CreateOrder
+from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, ListTaxRates, RemoveTaxRate, SetTaxRate
 from tests.shop.taxes import sample_shops
 from tests.shop.taxes.sample_shops import HEADER, TEXAS_RATES, buy, charge, get_day, move_shop
@@ -293,3 +293,17 @@ def test_neighbor_charges_the_tax_while_the_seller_is_off(texas: OrderEnvironmen
 def test_british_invoice_calls_the_default_rate_vat(env: OrderEnvironment) -> None:
     move_shop(env, "GB", "LS1 4AP", default_tax_rate="20", vat_id="GB980780684")
     assert "VAT 20 % on" in str(sample_shops.invoice(env, "GB EH1 1YZ").totals)
+
+
+def test_delivery_becomes_a_pickup_only_at_the_same_tax(texas: OrderEnvironment) -> None:
+    for where in ("US 97201", "US 77002", "DE 10115"):
+        with pytest.raises(InvalidInputError, match="taxed differently"):
+            texas.send_event("anna", buy(texas, "drill", where)["id"], "shipment", status="ready")
+    texas.send_event("anna", buy(texas, "drill", "US 78704")["id"], "shipment", status="ready")
+
+
+def test_counter_total_is_shown_without_leaving_an_order(texas: OrderEnvironment) -> None:
+    draft = {"items": [{"sku": "drill", "quantity": 2}]}
+    assert run(texas, PreviewOrder, draft=draft)["minor"] == 21_650
+    assert run(texas, PreviewOrder, draft=draft | {"certificate": "01-339"})["minor"] == 20_000
+    assert texas.list_orders("anna", status="all")["total"] == 0

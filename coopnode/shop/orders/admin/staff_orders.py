@@ -23,6 +23,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CustomerDetails,
     GetOrder,
     ListCustomers,
+    PreviewOrder,
     WriteOffOrder,
 )
 from coopnode.shop.orders.schemas import OrderItemInput, PostalAddress
@@ -57,6 +58,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "row_count": min(
                     len(_list_rows(form)) + (ROWS_PER_STEP if "more" in form or not form else 0), MAX_ROWS
                 ),
+                "first_added_row": len(_list_rows(form)) if "more" in form else None,
                 "shipping_methods": [method.name for method in terms.list_shipping_methods()],
                 "payment_methods": list_staff_methods(tx),
                 "has_days": bool(load_schedules(terms)),
@@ -66,7 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return build
 
     async def create_order(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create the order or, with `more`, add rows to the form."""
+        """Create the order. With `more`, only add rows to the form, and with `preview`, show the total."""
         if "more" in form:
             return await new_page.render(request, form)
         errors = FormErrors()
@@ -75,9 +77,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch(f"quantity{row}"):
                 if sku := form[f"sku{row}"].strip():
                     items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
-        order = await admin.execute(
-            request, parse_form(CreateOrder, form, items=items, customer=_parse_customer(form, errors))
-        )
+        draft = parse_form(CreateOrder, form, items=items, customer=_parse_customer(form, errors))
+        if "preview" in form:
+            return await new_page.render(request, form, total=await admin.execute(request, PreviewOrder(draft)))
+        order = await admin.execute(request, draft)
         return see_other(f"{PATH}/{order.id}", side="seller", done=_ORDER_CREATED)
 
     async def load_customer(request: web.Request, form: Form) -> PageValues:

@@ -140,6 +140,35 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
     return None
 
 
+def reprice_after_shortfall(mailbox: MessageBox, before: OrderState, order: OrderState) -> EventBody | None:
+    """Return the amendment for goods that the seller has just canceled or not accepted, if the rest ships for less."""
+    if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not order.total.shipping:
+        return None
+    ordered = sum_by_sku((line.quoted["sku"], line.ordered) for line in before.lines if not is_deposit(line.quoted))
+    quantities = get_quantities(before) if before.number else ordered
+    if quantities == get_quantities(order):
+        return None
+    with suppress(ProtocolError):  # the seller can still change the order by hand
+        if (body := drafts.build_event(order, _reprice(mailbox, order, quantities, can_raise=False))) is not None:
+            reducer.validate_event(order, OrderSide.SELLER, body)
+        return body
+    return None
+
+
+def check_pickup_tax(mailbox: MessageBox, order: OrderState) -> None:
+    """Raise InvalidInputError if an order was taxed for its destination, and a pickup would be taxed otherwise."""
+    if (order.shipping_method or {}).get("kind") != ShippingKind.SHIP or not has_catalog_prices(order):
+        return
+    request: RequestBody = {**(order.request or {}), "requires_shipping": False}
+    quantities = get_quantities(order)
+    shipped = _quote(mailbox, order, quantities)
+    collected = _quote(mailbox, replace(order, request=request), quantities)
+    if shipped.lines != collected.lines:
+        raise InvalidInputError(
+            "A pickup is taxed differently from this delivery. Cancel the order and enter a new one."
+        )
+
+
 def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]:
     """Return the seller's minimums that an unshipped order has fallen below. The seller decides whether to ship it."""
     is_reduced = any(line.supplied < line.ordered for line in order.lines)

@@ -473,6 +473,15 @@ class OrderTable(FeatureTable):
         )
         return self._list(bytes, sql, tuple(skus)) if skus else []
 
+    def list_waiting_skus(self) -> list[str]:
+        """Return the products of the accepted sales that have not been sent or picked up in full."""
+        sql = (
+            "SELECT DISTINCT r.sku FROM orders o JOIN stock_reservations r ON r.thread = o.thread"
+            " WHERE o.side = 'seller' AND o.status IN ('accepted', 'shipped')"
+            " AND (o.status = 'accepted' OR o.display_status IN ('ready', 'packed'))"
+        )
+        return self._list(str, sql, ())
+
     def get_sold_milli(self, sku: str, since_ms: int) -> int:
         """Return the quantity of a product in accepted orders that have changed since a time.
 

@@ -102,10 +102,21 @@ class ProductChooser {
       this.close();
     } else if (event.key === "Enter" && (active || this.input.dataset.chooser !== "submit")) {
       event.preventDefault(); // A scanner ends with Enter, which must not send a half-filled form.
+      // Move on before the search has answered, because the next scan does not wait for it.
+      const isScan = !this.products.length;
+      const next = isScan ? this.input.form.elements[this.input.dataset.nextField] : undefined;
+      if (next?.matches("input")) next.focus();
       const product = active ?? (await this.search());
       if (product) this.choose(product);
+      else if (next) this.input.focus();
+      if (product && next?.matches("button")) next.click();
     }
   }
 }
 
+for (const total of document.querySelectorAll("[data-until-edited]")) {
+  total.closest("form").addEventListener("input", ({ target }) => {
+    if (target.type !== "checkbox") total.remove();
+  });
+}
 for (const input of document.querySelectorAll("[data-chooser]")) new ProductChooser(input);
