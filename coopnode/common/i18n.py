@@ -292,6 +292,14 @@ def to_entered_date(time_ms: int, zone: tzinfo) -> date:
     return to_date(time_ms, UTC if time_ms % _DAY_MS in (0, _DAY_MS - 1) else zone)
 
 
+def to_entered_ms(time_ms: int, zone: tzinfo) -> int:
+    """Return a time that is on `to_entered_date` in *zone*: noon for a date without a zone, or else the time itself."""
+    if time_ms % _DAY_MS not in (0, _DAY_MS - 1):
+        return time_ms
+    day = to_date(time_ms, UTC)
+    return int(datetime(day.year, day.month, day.day, 12, tzinfo=zone).timestamp()) * 1_000
+
+
 def format_datetime(time_ms: int) -> str:
     """Format a timestamp in the current zone: "14 Mar 2027, 18:00 CET"."""
     time = to_datetime(time_ms, get_zone())

@@ -138,6 +138,42 @@ def test_members_open_year_follows_the_coops_closing(year: TradingYear) -> None:
     assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == 1_000
 
 
+def test_what_is_entered_in_january_leaves_deliveries_in_december(year: TradingYear) -> None:
+    env = year.env
+    limit = {"max_total_minor": 11_900, "currency": "EUR", "shipping_method": "pick-up", "payment_method": "pickup"}
+    orders = [env.buy(("PAN", 10), price_limit=limit) for _ in range(7)]
+    received, completed, handed_over, packed, in_january, unpacked, shipped = orders
+    for order in orders[:5]:
+        env.send_event("anna", order, "shipment", status="ready")
+    for order in (received, handed_over):
+        env.send_event("bert", order, "receive")
+    env.send_event("anna", completed, "complete")
+
+    set_time(env, "2028-01-04T09:00Z")
+    for order in (received, completed):
+        env.send_event("anna", order, "confirm_payment")
+    env.send_event("anna", handed_over, "shipment", shipment=1, status="delivered")
+    for order, day in ((packed, "2027-12-31"), (unpacked, "2027-12-31"), (in_january, "2028-01-01")):
+        env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms(day))
+    for day in ("2026-12-31", "2028-01-05"):
+        with pytest.raises(InvalidInputError, match="shipping date"):
+            env.send_event("anna", shipped, "shipment", shipped_ms=parse_date_ms(day))
+    env.send_event("anna", shipped, "shipment", shipped_ms=parse_date_ms("2027-12-31"))
+    complete(env, ALWAYS)
+    assert [year.ask_hledger("anna", period)["Income"] for period in ("2027", "2028")] == [-60_000, -10_000]
+    assert year.ask_hledger("bert", "2027")["Expenses:Purchases"] == 60_000
+
+
+def test_top_up_has_its_own_date_unless_that_is_closed(year: TradingYear) -> None:
+    set_terms(year.env, credit_limit="0")
+    set_time(year.env, "2028-01-04T09:00Z")
+    year.run("anna", AddPrepaidCredit, customer="bert", amount="50", date="2027-12-31")
+    assert year.ask_hledger("bert", "2027")["Assets:Prepaid credit"] == 5_000
+    year.run("anna", CloseBooks, period="2027")
+    year.run("anna", AddPrepaidCredit, customer="bert", amount="50", date="2027-12-31")
+    assert [year.ask_hledger("anna", period)["Assets"] for period in ("2027", ALWAYS)] == [5_000, 10_000]
+
+
 def test_rounding_stays_with_its_rate(year: TradingYear) -> None:
     for sku, price_minor, tax_bp in (("TEA", 1_070, 700), ("MUG", 1_400, 1_900)):
         year.run(

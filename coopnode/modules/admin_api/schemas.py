@@ -411,6 +411,7 @@ class ShipmentUpdateInput(OrderActionInput, frozen=True, kw_only=True):
     carrier: str | None = None
     tracking_number: str | None = None
     eta_ms: Annotated[Natural | None, describe_field("Expected arrival.")] = None
+    shipped_ms: Annotated[Natural | None, describe_field("When the goods left, if not now.")] = None
     location: Annotated[str | None, describe_field("Where to pick it up.")] = None
     text: _Text | None = None
 

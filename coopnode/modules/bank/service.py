@@ -14,6 +14,7 @@ from itertools import count
 from typing import TypeVar
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.bank import duplicates
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
@@ -217,8 +218,9 @@ def allocate_prepaid(
     prepaid = [item for item in earlier if item.outcome == PREPAID]
     own = [item for item in prepaid if item.thread_id.hex() == customer]  # a restore can leave it with two customers
     total_minor = amount_minor + sum(item.amount_minor for item in own or prepaid)
+    day = min(row.booked_on, str(to_date(context.env.now_ms(), context.config.zone)))
     customer_id = customer_accounts.get_accounts(tx).set_prepaid(
-        context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency
+        context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency, day=day
     )
     add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), customer_id, amount_minor, PREPAID))
 

@@ -129,8 +129,13 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
             warnings.append(Message("DATEV corrects the VAT on bad debts by itself. Do not claim it again."))
         client = datev.DatevClient(request.consultant, request.client, request.chart)
         return schemas.BookFile(f"EXTF_{stem}.csv", datev.write_datev(export, client, now), warnings)
+    is_for_importer = request.format in ("quickbooks", "xero")
+    if is_for_importer and any(entry.tax_minor for entry in entries):
+        warnings.append(
+            Message("QuickBooks and Xero get no tax codes, so add these figures to their tax return yourself.")
+        )
     # Spreadsheets need a byte order mark, but an importer may take it for part of the first heading.
-    encoding = "utf-8" if request.format in ("quickbooks", "xero") else "utf-8-sig"
+    encoding = "utf-8" if is_for_importer else "utf-8-sig"
     content = _CSV_LAYOUTS[request.format](export).encode(encoding)
     return schemas.BookFile(f"{request.format}_{stem}.csv", content, warnings)
 

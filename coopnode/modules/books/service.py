@@ -95,7 +95,7 @@ class ShopBooks:
             day = to_entered_date(row.at_ms, self._zone)
             counts[key] += 1
             kind = "credit_top_up" if row.amount_minor > 0 else "credit_repayment"
-            entry = LedgerEntry(f"{key} {counts[key]}", kind, day, day, row.currency, row.at_ms)
+            entry = LedgerEntry(f"{key} {counts[key]}", kind, day, day, row.currency, row.recorded_ms)
             entry = replace(entry, party=row.customer_name, payment_id=row.reference)
             yield replace(entry, paid_minor=row.amount_minor, payment_method="transfer")
 
@@ -120,9 +120,11 @@ class ShopBooks:
         if row.side == OrderSide.BUYER:
             seller = self._catalog.get_member_name(row.member_id)
             base = replace(base, is_purchase=True, account=Account.PURCHASES, party=seller)
-        dates = tax_dates.date_documents(order, _NOT_YET_MS)
+        dates = tax_dates.date_documents(order, self._zone, _NOT_YET_MS)
         delivered = list(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
-        taxed = tax_dates.date_documents(order, self.read_ms, by_invoice=tax_dates.is_taxed_on_invoice(order))
+        taxed = tax_dates.date_documents(
+            order, self._zone, self.read_ms, by_invoice=tax_dates.is_taxed_on_invoice(order)
+        )
         if taxed != dates:
             invoiced = list(order_entries.iter_entries(self._tx, order, base, taxed, self._zone))
         else:

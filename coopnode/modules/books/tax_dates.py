@@ -9,14 +9,14 @@ from datetime import date, tzinfo
 from itertools import takewhile
 from typing import NamedTuple, cast
 
-from coopnode.common.i18n import to_date
+from coopnode.common.i18n import to_date, to_entered_ms
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import invoices
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus
-from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
 from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import issuing
@@ -48,14 +48,16 @@ def is_taxed_on_invoice(order: OrderState) -> bool:
     return any(row.body.get("seller", {}).get("country") not in _TAXED_ON_DELIVERY for row in order.invoices)
 
 
-def date_documents(order: OrderState, now_ms: int, *, by_invoice: bool = False) -> dict[bytes, list[DatedQuantity]]:
+def date_documents(
+    order: OrderState, zone: tzinfo, now_ms: int, *, by_invoice: bool = False
+) -> dict[bytes, list[DatedQuantity]]:
     """Return the dated quantities of each invoice and credit note, by its message ID. None has an empty list.
 
     Invoices and returns use up deliveries, oldest first. A credit note makes its quantities available again from
     its own date, so that an invoice which replaces another is booked together with the credit note.
     With *by_invoice*, nothing is dated after its invoice.
     """
-    supplies = list(_iter_supplies(order))
+    supplies = list(_iter_supplies(order, zone))
     credit_times = {note.message_id: _get_credit_ms(order, note) for note in order.credit_notes}
     credited = (DatedQuantity(credit_times[note.message_id], *row) for note in order.credit_notes for row in note.lines)
     available = defaultdict[int, deque[DatedQuantity]](deque)
@@ -100,7 +102,7 @@ def find_missing_document(
         return None
     if status.is_invoiced_monthly(order):  # not yet due for this month
         last_day = min(last_day, to_date(now_ms, zone).replace(day=1) - ONE_DAY)
-    supplies = [part for part in _iter_supplies(order) if to_date(part.at_ms, zone) <= last_day]
+    supplies = [part for part in _iter_supplies(order, zone) if to_date(part.at_ms, zone) <= last_day]
     quantities = [-line.returned - line.invoiced for line in order.lines]
     for part in supplies:
         quantities[part.line] += part.quantity
@@ -114,7 +116,7 @@ def find_missing_document(
 
 def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tuple[int, OrderTotal]]:
     """Yield the time and the total of each invoice that is missing for a month's deliveries."""
-    for month in sorted({get_month(to_date(part.at_ms, zone)) for part in _iter_supplies(order)}):
+    for month in sorted({get_month(to_date(part.at_ms, zone)) for part in _iter_supplies(order, zone)}):
         match find_missing_document(order, get_month_end(month), zone, now_ms):
             case OrderEventKind.INVOICE, fields:
                 number = f"\0{month}"  # No real invoice has it.
@@ -146,26 +148,52 @@ def _get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
     return min(stated_ms, causes_ms[-1]) if causes_ms and "lines" not in note.body else stated_ms
 
 
-def _iter_supplies(order: OrderState) -> Iterator[DatedQuantity]:
-    """Yield when which quantities reached the buyer or a carrier."""
+def _iter_supplies(order: OrderState, zone: tzinfo) -> Iterator[DatedQuantity]:
+    """Yield when which quantities reached the buyer or a carrier.
+
+    The earliest evidence counts, so that what is entered later does not postpone a sale.
+    """
     is_paid = status.get_payment_status(order) in ("paid", "refund_due", "refunded")
-    payments_ms = [event.message.sent_at_ms for event in status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT)]
+    paid_ms = _find_pickup_payment_ms(order, zone) if is_paid else None
     events = list(status.iter_events(order, OrderEventKind.SHIPMENT))
-    endings = status.iter_events(order, OrderEventKind.RECEIVE, OrderEventKind.COMPLETE)
-    endings_ms = [event.message.sent_at_ms for event in endings]
     for shipment in order.shipments:
         own = [event for event in events if event.body["shipment"] == shipment.number]
-        ready_ms = own[0].message.sent_at_ms
+        evidence_ms = list(_iter_receipt_times(order, shipment, own[0]))
         if sent := [event for event in own if event.body["status"] != ShipmentStatus.READY]:
-            yield from _date_lines(sent[0].message.sent_at_ms, shipment.lines)
+            yield from _date_lines(min([status.get_shipped_ms(order, sent[0]), *evidence_ms]), shipment.lines)
         elif is_paid or shipment.received or order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED):
-            # Nobody has recorded the handover, so the best evidence of it counts.
-            evidence_ms = payments_ms[-1:] if status.get_payment_kind(order) is PaymentKind.PICKUP else []
-            yield from _date_lines(max([ready_ms, *(evidence_ms or endings_ms[:1])]), shipment.lines)
+            if paid_ms is not None:
+                evidence_ms.append(paid_ms)
+            ready_ms = status.get_shipped_ms(order, own[0])
+            yield from _date_lines(max(ready_ms, min(evidence_ms, default=0)), shipment.lines)
     # Who was to pay at pickup and has paid has been there. Staff say themselves whether they hand goods over.
-    is_at_counter = status.get_payment_kind(order) is PaymentKind.PICKUP and not status.is_entered_by_seller(order)
-    if is_paid and is_at_counter and payments_ms:
-        yield from _date_lines(payments_ms[-1], enumerate(line.unfulfilled for line in order.lines))
+    if paid_ms is not None and not status.is_entered_by_seller(order):
+        yield from _date_lines(paid_ms, enumerate(line.unfulfilled for line in order.lines))
+
+
+def _iter_receipt_times(order: OrderState, shipment: OrderShipment, created: OrderEvent) -> Iterator[int]:
+    """Yield the times of the events which say that the buyer has a shipment, or a part of it."""
+    events = list(status.iter_events(order, OrderEventKind.SHIPMENT, OrderEventKind.RECEIVE, OrderEventKind.COMPLETE))
+    packed = dict(shipment.lines)
+    for event in events[events.index(created) :]:
+        is_receipt = (
+            event.kind is OrderEventKind.RECEIVE
+            and event.body.get("shipment", shipment.number) == shipment.number
+            and any(line in packed for line, _ in event.body.get("lines", shipment.lines))
+        )
+        if is_receipt or event.kind is OrderEventKind.COMPLETE:
+            yield max(created.message.sent_at_ms, event.message.sent_at_ms)  # The buyer's clock may be behind.
+
+
+def _find_pickup_payment_ms(order: OrderState, zone: tzinfo) -> int | None:
+    """Return when the last payment of an order that is paid at pickup was made, which may be before it was entered."""
+    payments = list(status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT))
+    if not payments or status.get_payment_kind(order) is not PaymentKind.PICKUP:
+        return None
+    last = payments[-1]
+    if "paid_ms" not in last.body:
+        return last.message.sent_at_ms
+    return status.clamp_event_ms(order, last, to_entered_ms(last.body["paid_ms"], zone))
 
 
 def _date_lines(at_ms: int, lines: Iterable[tuple[int, Quantity]]) -> Iterator[DatedQuantity]:

@@ -45,7 +45,8 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
     if customer_id is None:
         return
     is_granted = previous is not None and not previous.is_held and previous.balance_minor != 0
-    shipped_ms = [event.message.sent_at_ms for event in payment_status.iter_events(order, OrderEventKind.SHIPMENT)]
+    shipments = payment_status.iter_events(order, OrderEventKind.SHIPMENT)
+    shipped_ms = [payment_status.get_shipped_ms(order, event) for event in shipments]
     uninvoiced_since_ms = None
     if payment_status.is_invoiced_monthly(order) and issuing.get_uninvoiced_fields(order) is not None:
         uninvoiced_since_ms = (previous and previous.uninvoiced_since_ms) or max(shipped_ms, default=1)

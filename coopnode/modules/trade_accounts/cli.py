@@ -14,6 +14,7 @@ from coopnode.node.cli.operations import add_operation
 from coopnode.shop.orders.addresses import format_address_line
 
 _note_option = click.option("--note", default="", help="A message to the customer.")
+_date_option = click.option("--date", default="", metavar="YYYY-MM-DD", help="When the money moved. Default: today.")
 _reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")
 
 
@@ -95,18 +96,20 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("amount")
 @_reference_option
-def top_up(state: CliContext, name: str, amount: str, *, reference: str) -> None:
+@_date_option
+def top_up(state: CliContext, name: str, amount: str, *, reference: str, date: str) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    _print_customer(state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference)))
+    _print_customer(state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference, date=date)))
 
 
 @add_command(customer, "pay-back", '"Corner Cafe" 120.50')
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("amount")
 @_reference_option
-def pay_back(state: CliContext, name: str, amount: str, *, reference: str) -> None:
+@_date_option
+def pay_back(state: CliContext, name: str, amount: str, *, reference: str, date: str) -> None:
     """Record that you have paid back unused prepaid credit."""
-    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference)
+    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference, date=date)
     _print_customer(state.execute(request))
 
 

@@ -9,6 +9,7 @@ import msgspec
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import to_entered_ms
 from coopnode.common.inputs import parse_period_ms
 from coopnode.common.money import format_money, parse_price_input
 from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
@@ -25,6 +26,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import customers as order_customers
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.taxes.editing import parse_exemption
@@ -165,6 +167,9 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
     fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
+    now_ms = context.env.now_ms()
+    if (paid_ms := parse_payment_time(request.date, now_ms, context.config.zone)) != now_ms:
+        fields["revision"] = to_entered_ms(paid_ms, context.config.zone)
     latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))

@@ -192,6 +192,8 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
     reference: str = ""
     expected_count: int | None = None
     """The number of entries that the user saw. It keeps a form that is sent twice from being recorded twice."""
+    date: str = ""
+    """When the money moved, as YYYY-MM-DD, if not today."""
 
 
 class IssueMonthlyInvoice(RpcRequest[InvoiceRunResult], tag="customer.invoice"):

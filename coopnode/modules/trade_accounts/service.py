@@ -13,7 +13,7 @@ from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContr
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
@@ -81,8 +81,12 @@ class _TradeAccounts(CustomerAccounts):
         for row in self._table.list_credits():
             account = self._table.get(context.member_id, row.customer_id)
             name = row.customer_id.hex()[:8] if account is None else views.get_customer_name(catalog, account)
+            message = load_thread(self._tx, row.thread_id).first_message
+            recorded_ms = max(row.at_ms, message.sent_at_ms if message else 0)
             entries.append(
-                PrepaidEntry(row.at_ms, name, row.amount_minor, row.currency, row.reference, row.customer_id)
+                PrepaidEntry(
+                    row.at_ms, name, row.amount_minor, row.currency, row.reference, row.customer_id, recorded_ms
+                )
             )
         return entries
 
@@ -91,7 +95,9 @@ class _TradeAccounts(CustomerAccounts):
         rows = self._table.list_by_seller(context.member_id)
         return [views.get_customer_name(catalog, row) for row in rows if row.status == AccountStatus.APPROVED]
 
-    def set_prepaid(self, context: NodeContext, customer: str, reference: str, minor: int, currency: str) -> bytes:
+    def set_prepaid(
+        self, context: NodeContext, customer: str, reference: str, minor: int, currency: str, *, day: str
+    ) -> bytes:
         from coopnode.modules.trade_accounts import operations
 
         account = operations.find_customer(self._tx, context, customer)
@@ -105,7 +111,7 @@ class _TradeAccounts(CustomerAccounts):
                 raise InvalidInputError("Orders have already used this prepaid credit.")
             reference += f"/{len(earlier)}" if earlier else ""
             request = AddPrepaidCredit(
-                account.customer_id.hex(), format_amount(abs(change), currency), change < 0, reference
+                account.customer_id.hex(), format_amount(abs(change), currency), change < 0, reference, date=day
             )
             operations.add_credit(self._tx, context, request)
         return account.customer_id

@@ -272,6 +272,7 @@ class EventBody(TypedDict, total=False):
     acknowledged: bool
     carrier: str
     eta_ms: int
+    shipped_ms: int
     location: str
     pickups: list[PickupReport]
     restock: bool

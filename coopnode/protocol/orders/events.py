@@ -436,6 +436,7 @@ EVENT_SCHEMAS: dict[
         {"shipment": _SHIPMENT_NUMBER, "status": validation.one_of(*ShipmentStatus)},
         {
             "eta_ms": _MS,
+            "shipped_ms": _MS,  # if the shipment is entered late
             "carrier": _SHORT_TEXT,
             "lines": _LINES,
             "text": _TEXT,

@@ -50,7 +50,7 @@ from coopnode.shop.invoices.models import (
     TaxBreakdown,
 )
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
-from coopnode.shop.payments.status import DOOR, get_method_kind, iter_events
+from coopnode.shop.payments.status import DOOR, get_method_kind, get_shipped_ms, iter_events
 from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.taxes.models import TaxOrigin
@@ -126,7 +126,7 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
         issued_ms=issued.issued_ms,
         text=body.get("text", ""),
         due_ms=body.get("due_ms", 0),
-        shipped_ms=shipments[-1].message.sent_at_ms if shipments else 0,
+        shipped_ms=max((get_shipped_ms(order, event) for event in shipments), default=0),
         taxes=tuple(_add_exemption(breakdown, order, issued) for breakdown in base.taxes),
         account=account,
         credited_invoice=issued.credited_invoice,

@@ -98,7 +98,7 @@ def invoice_settings() -> None:
 @click.option(
     "--tax-free-exports/--no-tax-free-exports",
     default=None,
-    help="Charge no tax on exports outside the European Union.",
+    help="For shops in the EU: charge no tax on goods that leave it.",
 )
 @click.option("--default-tax-rate", metavar="PERCENT", help="For products without a tax rate of their own.")
 @click.option(

@@ -94,8 +94,7 @@ def build_layout(document: OrderDocument) -> DocumentLayout:
     is_slip = document.kind is DocumentKind.PACKING_SLIP
     buyer = _format_party(recipient if is_slip and recipient else document.buyer, seller)
     deliver_to = [] if recipient is None else _format_party(recipient, seller)
-    # If any price excludes tax, show all prices net so that the amounts add up.
-    is_net = any(line.amounts and not line.amounts.tax_included for line in document.lines)
+    is_net = _shows_net_prices(document)
     if is_slip:
         columns: tuple[str, ...] = (_("Product"), _("In this shipment"), _("Still to be shipped"))
         items = [_format_shipped_line(line) for line in document.lines]
@@ -129,6 +128,16 @@ def _get_title(document: OrderDocument) -> str:
 def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
     country = i18n.get_country_name(party.country) if party.country not in ("", other.country) else ""
     return list(filter(None, (party.name, *party.address_lines, *format_locality(party), country)))
+
+
+def _shows_net_prices(document: OrderDocument) -> bool:
+    # A business deducts tax from an invoice with net prices (Directive 2006/112/EC, Article 226). British ones rarely
+    # give their VAT ID, since invoices need not show it (VAT Regulations 1995, regulation 14).
+    is_tax_invoice = isinstance(document, Invoice) and not document.is_receipt and document.totals.tax_minor
+    if is_tax_invoice and (document.buyer.vat_id or document.seller.country == "GB"):
+        return True
+    # If any price excludes tax, show all prices net so that the amounts add up.
+    return any(line.amounts and not line.amounts.tax_included for line in document.lines)
 
 
 def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
@@ -294,6 +303,10 @@ def _format_quantity(quantity: Decimal, unit: str) -> str:
 
 
 def _format_rate(document: OrderDocument, tax: DocumentTax) -> str:
+    if tax.category is TaxCategory.EXEMPT and any(
+        part.tax.category is TaxCategory.ZERO_RATED for part in document.taxes
+    ):
+        return "–"  # unlike 0 %; the notes have the reason
     # Revenu Québec does not allow the sum of GST and the provincial rate on a document.
     federal = [part.percent for part in document.itemized_taxes if part.place == "CA"]
     provincial = [part.percent for part in document.itemized_taxes if part.place.startswith("CA-")]

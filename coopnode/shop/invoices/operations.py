@@ -100,7 +100,9 @@ def _resolve_taxes(order: OrderState, request: schemas.IssueInvoice) -> list[Jso
         numbers = [number for number in untaxed if order.lines[number].quoted["sku"] == stated.sku]
         if not numbers:
             raise InvalidInputError(
-                "'{sku}' is not in this order, or already has a tax rate.", sku=truncate_input(stated.sku)
+                "'{sku}' is not in this order, or already has a tax rate. To correct a rate, receive a return of the "
+                "product and enter a new order.",
+                sku=truncate_input(stated.sku),
             )
         if (stated.tax_bp is None) == (not stated.exemption_reason):
             raise InvalidInputError(

@@ -53,6 +53,7 @@ class PrepaidEntry(Struct, frozen=True):
     currency: str
     reference: str
     customer_id: bytes
+    recorded_ms: int
 
 
 class CustomerContract:
@@ -110,7 +111,9 @@ class CustomerAccounts:
         """Return the names of this member's customers who can hold prepaid credit."""
         return []
 
-    def set_prepaid(self, context: NodeContext, customer: str, reference: str, minor: int, currency: str) -> bytes:
+    def set_prepaid(
+        self, context: NodeContext, customer: str, reference: str, minor: int, currency: str, *, day: str
+    ) -> bytes:
         """Bring the top-ups with a reference to a total, and return the ID of the customer with this name or ID."""
         raise NotFoundError("You have no customer '{name}'.", name=truncate_input(customer))
 

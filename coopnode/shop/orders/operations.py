@@ -443,8 +443,8 @@ def send_order_event(
         index = buyer_automation.choose_shipping_method(mailbox.tx, thread_id, order, fields)
         fields = {**fields, "shipping_method": index}
     _validate_event(order, side, kind, fields)
-    _check_payment_date(mailbox.context, fields)
     _check_payment_id(order, fields)
+    fields = _resolve_dates(mailbox.context, order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS and not fields.keys() & {"method", "currency"}:
         _leave_to_collector(mailbox, order, kind, fields, keep_price=keep_price)
         return
@@ -539,11 +539,22 @@ def _check_payment_id(order: OrderState, fields: Mapping[str, Any]) -> None:
         raise InvalidInputError("Payment '{id}' is already recorded.", id=payment_id, code="duplicate_payment")
 
 
-def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:
-    if "paid_ms" in fields:
-        zone = context.config.zone
-        if i18n.to_entered_date(fields["paid_ms"], zone) > i18n.to_date(context.env.now_ms(), zone):
-            raise InvalidInputError("The payment date must not be in the future.")
+def _resolve_dates(context: NodeContext, order: OrderState, fields: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Check an event's dates, and turn the day of a shipment into a time. Raises InvalidInputError."""
+    zone = context.config.zone
+    today = i18n.to_date(context.env.now_ms(), zone)
+    if "paid_ms" in fields and i18n.to_entered_date(fields["paid_ms"], zone) > today:
+        raise InvalidInputError("The payment date must not be in the future.")
+    if "shipped_ms" not in fields:
+        return fields
+    ordered_on = i18n.to_date(order.history[0].message.sent_at_ms, zone)
+    if not ordered_on <= i18n.to_entered_date(fields["shipped_ms"], zone) <= today:
+        raise InvalidInputError("The shipping date must be between the day of the order and today.")
+    if any(
+        row.number == fields.get("shipment") and row.status != events.ShipmentStatus.READY for row in order.shipments
+    ):
+        raise InvalidInputError("This shipment has left already, so its date cannot be changed.")
+    return {**fields, "shipped_ms": i18n.to_entered_ms(fields["shipped_ms"], zone)}
 
 
 def parse_message_id(text: object) -> bytes:

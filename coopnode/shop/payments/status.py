@@ -327,6 +327,16 @@ def get_link_request(order: OrderState) -> OrderEvent | None:
     return last if last.kind is not OrderEventKind.PAYMENT_LINK and get_amount_due_minor(order) else None
 
 
+def get_shipped_ms(order: OrderState, event: OrderEvent) -> int:
+    """Return when a `shipment` event took place, which may be before it was entered."""
+    return clamp_event_ms(order, event, event.body.get("shipped_ms", event.message.sent_at_ms))
+
+
+def clamp_event_ms(order: OrderState, event: OrderEvent, stated_ms: int) -> int:
+    """Limit the time that an event states to that between the order's first message and its own."""
+    return min(max(stated_ms, order.history[0].message.sent_at_ms), event.message.sent_at_ms)
+
+
 def iter_events(order: OrderState, *kinds: OrderEventKind) -> Iterator[OrderEvent]:
     """Yield an order's applied events of the given kinds, oldest first."""
     return (event for event in order.history if event.reason is None and event.kind in kinds)

@@ -260,6 +260,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"shipment": integer(1, 1000), "status": one_of("ready", "shipped", "delivered")},
         {
             "eta_ms": MS,
+            "shipped_ms": MS,
             "carrier": SHORT_TEXT,
             "lines": LINES,
             "text": TEXT,

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
 from coopnode.node.inventory.rpc_schemas import AddListing
@@ -132,6 +135,27 @@ def test_zero_rated_sales_are_not_exempt(env: OrderEnvironment) -> None:
     env.send_event("anna", buy(env, "loaf", "GB BA11AA")["id"], "invoice")
     ((*_, taxable, zero_rated, exempt, tax),) = report(env, "jurisdictions", get_day(env, 0)[:4])
     assert (taxable, zero_rated, exempt, tax) == (0, 1_300, 0, 0)
+
+
+def test_british_invoice_has_net_prices_and_its_export_a_warning(env: OrderEnvironment) -> None:
+    move_shop(env, "GB", "BA1 1AA", vat_id="GB980780684")
+    wine = {"title": "Wine", "price_minor": 1_200, "currency": "USD", "tax_bp": 2_000, "tax_included": True}
+    run(env, AddListing, sku="wine", listing=wine)
+    assert "12.00" not in str(invoice(env, "GB BA11AA", "wine").items)
+    file = run(env, ExportBooks, period=get_day(env, 0)[:4], format="quickbooks")
+    assert "no tax codes" in str(file["warnings"])
+
+
+def test_entered_shipping_date_is_the_shops_day(texas: OrderEnvironment) -> None:
+    texas.net["anna"].context.config = replace(texas.net["anna"].context.config, time_zone="America/Chicago")
+    order = buy(texas, "drill", "US 77002")["id"]
+    day = get_day(texas, 2)
+    texas.net.clock.tick(4 * 24 * 60)
+    texas.send_event("anna", order, "shipment", shipped_ms=parse_date_ms(day))
+    texas.send_event("anna", order, "invoice")
+    assert report(texas, "sales", f"{day}..{day}")[0][1] == 11_000
+    with pytest.raises(InvalidInputError, match="has left already"):
+        texas.send_event("anna", order, "shipment", shipment=1, shipped_ms=parse_date_ms(day))
 
 
 def test_address_entered_for_a_pickup_is_billed(columbia: OrderEnvironment) -> None:

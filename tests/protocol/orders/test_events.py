@@ -161,6 +161,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late", "restock": False},
     OrderEventKind.SHIPMENT: {
         "eta_ms": 1,
+        "shipped_ms": 1,
         "carrier": "Post",
         "lines": LINES,
         "text": "Hello",

@@ -95,8 +95,8 @@ def charge(env: OrderEnvironment, skus: str, where: str, method: str = "parcel")
     return {tax["name"]: tax["tax"]["minor"] for tax in order["taxes"]} if order["number"] else None
 
 
-def invoice(env: OrderEnvironment, where: str) -> layout.DocumentLayout:
-    thread = buy(env, "drill", where)["id"]
+def invoice(env: OrderEnvironment, where: str, skus: str = "drill") -> layout.DocumentLayout:
+    thread = buy(env, skus, where)["id"]
     env.send_event("anna", thread, "invoice")
     read = env.net["bert"].context.write
     document = read(archive.find_invoice, read(load_order, bytes.fromhex(thread)).invoices[0])

@@ -219,6 +219,8 @@ def parse_event_data(form: Form) -> Json:
         data["amount_minor"] = parse_price_input(form["amount"], form.get("currency", ""), "amount", is_signed=True)
     if form.get("paid_on"):
         data["paid_ms"] = parse_date_ms(form["paid_on"])
+    if form.get("shipped_on"):
+        data["shipped_ms"] = parse_date_ms(form["shipped_on"])
     if "restock" in form:
         data["restock"] = form["restock"] == "yes"
     if form.get("foreign_currency"):

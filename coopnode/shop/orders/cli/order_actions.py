@@ -142,6 +142,7 @@ def reject_order(state: CliContext, name: str, *, reason: str) -> None:
 @click.option("--carrier", help="Name of the carrier.")
 @click.option("--tracking-number", help="Tracking number or link, or the link to a digital product.")
 @click.option("--shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
+@click.option("--date", metavar="YYYY-MM-DD", help="When the goods left. Default: today.")
 @_unpaid_option
 @_text_option
 def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
@@ -399,7 +400,7 @@ def _submit_action(
     """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
     if "date" in data:
-        data["paid_ms"] = parse_date_ms(str(data.pop("date")))
+        data["shipped_ms" if action == "shipment" else "paid_ms"] = parse_date_ms(str(data.pop("date")))
     ship_unpaid = bool(data.pop("unpaid", False))
     is_new_shipment = action == "shipment" and "shipment" not in data
     if is_new_shipment and not ship_unpaid and state.execute(rpc_schemas.GetOrder(name, side)).is_awaiting_payment:
