@@ -48,7 +48,9 @@ def test_acknowledged_data_survives_repair(scenario: CoopSnapshot, tmp_path: Pat
 
 def test_data_is_lost_without_repair(scenario: CoopSnapshot, tmp_path: Path) -> None:
     """Control for the previous test."""
-    assert run_trial(scenario, tmp_path / "copy", "cut", 0, repair=False) not in ("repaired", "harmless")
+    # What a single cut hits depends on the layout of the pages.
+    outcomes = (run_trial(scenario, tmp_path / str(seed), "cut", seed, repair=False) for seed in range(3))
+    assert any(outcome not in ("repaired", "harmless") for outcome in outcomes)
 
 
 def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
@@ -125,6 +127,37 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
     net.run_checks("anna")
     assert net["anna"].get_titles() == {"a": "Apples", "b": "Bread"}
     assert net["anna"].version > before, "a version must never be reused"
+    net.close()
+
+
+@pytest.mark.parametrize("newer", ["peer", "disk"])
+def test_repair_keeps_the_newer_records(tmp_path: Path, newer: str) -> None:
+    net = InMemoryCoop(tmp_path)
+    net.create_coop("anna", "bert")
+    net.publish_listings("anna", {"a": "Apples", "b": "Bread"})
+    net.deliver_all()
+    net.back_up("anna", "image")
+    net.start("anna")
+    if newer == "disk":
+        net.stop("bert")
+    net.clock.tick()
+    net.publish_listings("anna", {"a": "Apricots", "c": "Cheese"})
+    net.deliver_all()
+    net.stop("anna")
+    if newer == "peer":
+        net.stop("bert")
+        net.restore("anna", "image")
+
+    directory = net.get_data_dir("anna")
+    run_sql(directory, "DELETE FROM chunk_entries")
+    net.clock.tick()
+    repair_data_directory(directory, diagnose(directory, net.clock), make_environment(net.clock, "doctor"))
+    net.start("anna")
+    net.publish_listings("anna", {"b": "Buns"})
+    net.start("bert")
+    net.connect("anna", "bert")
+    net.run_checks("anna")
+    assert net["anna"].get_titles() == {"a": "Apricots", "b": "Buns", "c": "Cheese"}
     net.close()
 
 

@@ -8,7 +8,7 @@ history is the local half of the three-way merge in `catalog_merge.py`. See prot
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -27,6 +27,8 @@ PARENT_BYTES = 4
 """How much of an instance ID names the head from which that instance went on."""
 _FLOOR_PREFIX = "own_head_floor/"
 """Keys in `meta`, by stream: the version up to which every head counts as known, though it is not in the log."""
+_SALVAGED_PREFIX = "salvaged_records/"
+"""Keys in `meta`, by stream: the revision that the last repair found, and the records of it that were intact."""
 _MIN_EPOCH_KEY = "min_branch_epoch"
 _DERIVED_KEY = "derived_edits"
 _CONTACT_INSTANCE_KEY = "last_connected_instance"
@@ -209,6 +211,25 @@ def queue_derived_edits(
     derived.movements += movements
     tx.meta.set(_DERIVED_KEY, msgspec.msgpack.encode(derived))
     tx.pending_edits.add(queued)
+
+
+def queue_salvaged_records(tx: Transaction, head: SignedHead, rows: Sequence[PendingEditRow]) -> None:
+    """Queue the intact records of a damaged *head*. They override earlier heads, but yield to a later one."""
+    changes = CatalogChanges()
+    for collection, key, _ in rows:
+        changes.edited.setdefault(collection, set()).add(key)
+    encoded = msgspec.msgpack.encode((head.version.rev, changes), order="deterministic")
+    tx.meta.set(f"{_SALVAGED_PREFIX}{head.stream.number}", encoded)
+    queue_derived_edits(tx, rows)
+
+
+def load_salvaged_changes(tx: Transaction, head: SignedHead) -> CatalogChanges:
+    """Return the records that a repair has kept, unless another branch's *head* is later than they are."""
+    encoded = tx.meta.get(f"{_SALVAGED_PREFIX}{head.stream.number}")
+    if encoded is None:
+        return CatalogChanges()
+    salvaged_rev, changes = msgspec.msgpack.decode(encoded, type=tuple[int, CatalogChanges])
+    return changes if head.version.rev <= salvaged_rev else CatalogChanges()
 
 
 def load_derived_edits(tx: Transaction) -> DerivedEdits:

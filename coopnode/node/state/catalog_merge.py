@@ -96,6 +96,7 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
     *key_epoch* is the first epoch of our signing key. The holder of an earlier key can give a head any date.
     """
     local, doubtful = catalog_history.load_changes_since_fork(tx, head)
+    local.add(catalog_history.load_salvaged_changes(tx, head))
     derived = catalog_history.load_derived_edits(tx)
     for collection, edits in tx.pending_edits.iter_batches():
         local.add(derived.classify(collection, edits))

@@ -182,7 +182,10 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
         valid_rows = [
             row for row in iter_intact_records(tx, stream_state) if not tx.pending_edits.get(row[0], row[1])[0]
         ]
-        tx.pending_edits.add(valid_rows)
+        if damaged_head := next((own for own in own_heads if own.stream == stream_state.stream), None):
+            catalog_history.queue_salvaged_records(tx, damaged_head, valid_rows)
+        else:
+            tx.pending_edits.add(valid_rows)
         salvage.delete_stream(tx, stream_state.stream)
         catalog_history.forget_stream(tx, stream_state.stream.number)
     own_records.rebuild_inventory_index(tx, own_id)
