@@ -218,7 +218,7 @@ def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
             "The result changed at the last minute: the poll is extended until {time:datetime}.",
             time=current.closes_at_ms,
         )
-    return make_phrase("Interim count; the poll stays open until {time:datetime}.", time=current.closes_at_ms)
+    return make_phrase("Interim count; the deadline for ballots is {time:datetime}.", time=current.closes_at_ms)
 
 
 def _describe_poll_result(result: PollResult) -> Phrase:
