@@ -14,13 +14,18 @@ from typing import Any
 import pytest
 
 from coopnode import __version__
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
 from coopnode.node.cli.replaced_commands import REPLACED_COMMANDS
+from coopnode.node.runtime.backups import upgrade
+from coopnode.node.state.keystore import parse_recovery_key
 from coopnode.node.storage import open_database
 from coopnode.node.storage.change_log import ChangeLog
 from coopnode.node.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
 from tests.compatibility.clock import fixture_clock
 from tests.compatibility.contract import ContractComparison, build_contracts, drop_new_fields, drop_replaced_commands
 from tests.compatibility.freeze import PASSPHRASE, RELEASES
+from tests.support.backups import read_single_copy
 from tests.support.cli_runner import NodeCli
 
 pytestmark = pytest.mark.on_file
@@ -64,6 +69,9 @@ def test_later_migrations_allow_a_rollback(release: Path, tmp_path: Path) -> Non
     with closing(sqlite3.connect(tmp_path / "node.db")) as connection:
         rows = connection.execute(f"SELECT name FROM _sqlite_migrations EXCEPT SELECT name FROM {DEFINITIONS_TABLE}")
         assert {name for (name,) in rows} <= set((release / "migrations.txt").read_text().split()), "not additive"
+        if release.name.startswith("0.3."):
+            altering = connection.execute(f"SELECT name FROM {DEFINITIONS_TABLE} WHERE statements LIKE '%ALTER TABLE%'")
+            assert not altering.fetchall(), "release 0.3 refuses to start with added columns: use a new table"
 
 
 @every_release
@@ -80,6 +88,24 @@ def test_stored_shop_and_chain_are_intact(stored: Path, source: str) -> None:
     assert int(node.run_json("stock", "show", "flour")["quantity"]) == 40 - 1 - 2
     assert node.run_json("search", "flour")["total"] == 1
     node.run_json("minutes", "verify")
+
+
+@every_release
+def test_backup_before_the_upgrade_has_every_table_that_the_release_backs_up(stored: Path) -> None:
+    """It restores that backup itself, and cannot derive what later releases leave out."""
+    seed = parse_recovery_key(json.loads((stored / "expected.json").read_text())["recovery_key"])
+    data_dir = DataDirectory(stored / "home")
+    upgrade.backup_before_upgrade(data_dir, None, Environment())
+    for copy in upgrade.list_upgrade_backups(data_dir):
+        assert list_backed_up_tables(stored / "store", seed) <= list_backed_up_tables(copy, seed)
+
+
+def list_backed_up_tables(store: Path, seed: bytes) -> set[str]:
+    database = store / "rows.db"
+    read_single_copy(store, seed, database)
+    with closing(sqlite3.connect(database)) as connection:
+        tables = connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
+        return {name for (name,) in tables if connection.execute(f"SELECT 1 FROM {name}").fetchone()}
 
 
 @every_release

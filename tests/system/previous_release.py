@@ -48,6 +48,7 @@ def run_upgrade_from_previous_release(base: Path, seed: int) -> None:
         backup_file = from_file.cli("backup", str(base))["file"]
         poll = _open_poll(coop, early_voters=[first, last])
 
+        _upgrade_and_roll_back(coop, first)
         _upgrade(coop, first)
         _move_to_new_machine(coop, from_file, backup_file)
         _move_to_new_machine(coop, from_holders)
@@ -143,6 +144,15 @@ def _upgrade(coop: Coop, member: Machine) -> None:
     member.start()
     checks.check_shop(coop, member)
     _trade(coop)
+
+
+def _upgrade_and_roll_back(coop: Coop, member: Machine) -> None:
+    coop.log(f"{member} upgrades, and goes back")
+    for source in (None, member.source):
+        member.stop()
+        member.source = source
+        member.start()
+        coop.clock.retry(partial(trade.sell_at_counter, coop, member))  # Release 0.3 first waits for its peers.
 
 
 def _move_to_new_machine(coop: Coop, member: Machine, backup_file: str | None = None) -> None:

@@ -46,7 +46,6 @@ class RoomSummaryRow:
     changed_ms: int
 
 
-@StoredIn("room_guests", key="token_hash", renamed={"room_id": "room"})
 @dataclass(frozen=True, slots=True)
 class RoomGuestRow:
     """A guest (a buyer without an account) who takes part in a goal room through this node."""
@@ -218,37 +217,53 @@ class GoalRoomTable(FeatureTable):
     def save_guest(self, guest: RoomGuestRow) -> None:
         """Store a guest's access token for a goal room, replacing an earlier one for the same participant."""
         self.delete_guest(guest.room_id, guest.seat)
-        self._insert(guest)
+        key = {"token_hash": guest.token_hash}
+        place = {"room": guest.room_id, "seat": guest.seat}
+        self._upsert("room_guests", key, **place, encrypted_token=guest.encrypted_token, email=guest.email)
+        self._upsert(
+            "room_link_holders", key, **place, shown_to=guest.shown_to, is_email_from_link=guest.is_email_from_link
+        )
+
+    def _select_guests(self, clauses: str, values: tuple[object, ...] = ()) -> list[RoomGuestRow]:
+        rows = self._execute(
+            "SELECT token_hash, room, seat, encrypted_token, email, shown_to, is_email_from_link"
+            f" FROM room_guests LEFT JOIN room_link_holders USING (token_hash, room, seat) {clauses}",
+            values,
+        )
+        return [
+            RoomGuestRow(token_hash, room_id, seat, encrypted_token, email, shown_to or "", bool(is_from_link))
+            for token_hash, room_id, seat, encrypted_token, email, shown_to, is_from_link in rows
+        ]
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the goal room guest whose access token has this hash, or None."""
-        return self._select_one(RoomGuestRow, "WHERE token_hash = ?", (token_hash,))
+        return next(iter(self._select_guests("WHERE token_hash = ?", (token_hash,))), None)
 
     def get_guest_by_seat(self, room_id: bytes, seat: int) -> RoomGuestRow | None:
         """Return the guest with this number in a room, or None."""
-        return self._select_one(RoomGuestRow, "WHERE room = ? AND seat = ?", (room_id, seat))
+        return next(iter(self._select_guests("WHERE room = ? AND seat = ?", (room_id, seat))), None)
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return the guests who take part in a goal room through this node."""
-        return self._select(RoomGuestRow, "WHERE room = ? ORDER BY seat", (room_id,))
+        return self._select_guests("WHERE room = ? ORDER BY seat", (room_id,))
 
     def delete_guest(self, room_id: bytes, seat: int) -> None:
         """Delete a guest's access token and email address."""
-        self._execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
+        for table in ("room_guests", "room_link_holders"):
+            self._execute(f"DELETE FROM {table} WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_guests_with_email(self) -> list[RoomGuestRow]:
         """Return the guests of all rooms who have given an email address."""
-        return self._select(RoomGuestRow, "WHERE email <> '' ORDER BY room, seat")
+        return self._select_guests("WHERE email <> '' ORDER BY room, seat")
 
     def list_guests_shown_to(self, username: str) -> list[RoomGuestRow]:
         """Return the guests of all rooms whose current link a user was shown."""
-        guests = self._select(RoomGuestRow, "WHERE shown_to <> '' ORDER BY room, seat")
+        guests = self._select_guests("WHERE shown_to <> '' ORDER BY room, seat")
         return [guest for guest in guests if username in guest.shown_to.split()]
 
     def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
         """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""
-        return self._select(
-            RoomGuestRow,
+        return self._select_guests(
             "WHERE (room, seat) IN"
             " (SELECT room, seat FROM room_seats WHERE changed_ms < ? AND status <> 'open' OR changed_ms < ?)"
             " AND room NOT IN (SELECT room FROM room_reminders WHERE seat <> 0) ORDER BY room, seat",
@@ -338,6 +353,7 @@ class GoalRoomTable(FeatureTable):
             "room_seats",
             "room_deliveries",
             "room_guests",
+            "room_link_holders",
             "room_offers",
             "room_file_parts",
             "room_reminders",

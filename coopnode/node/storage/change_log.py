@@ -42,6 +42,7 @@ _IN_OTHERS_COLLECTION = (
 _IN_OTHERS_CHUNK = _IN_OTHERS_COLLECTION % "(SELECT collection_id FROM chunks WHERE id = {row}.chunk_id)"
 _SKIPPED_ROWS = {
     "chunk_bodies": _IN_OTHERS_CHUNK,
+    "chunk_entries": _IN_OTHERS_CHUNK,
     "chunks": _IN_OTHERS_COLLECTION % "{row}.collection_id",
     "recent_records": _IN_OTHERS_COLLECTION % "{row}.collection_id",
     "collections": "EXISTS (SELECT 1 FROM streams s WHERE s.id = {row}.stream_id AND s.member_id <> {member})",
@@ -142,9 +143,12 @@ class ChangeLog(Table):
         """Return the AUTOINCREMENT counters by table, which no trigger can watch."""
         return dict(self._db.execute("SELECT name, seq FROM sqlite_sequence").fetchall())
 
-    def iter_rows(self, member_id: bytes) -> Iterator[RowChange]:
+    def iter_rows(self, member_id: bytes, *, is_for_rollback: bool = False) -> Iterator[RowChange]:
         """Yield every row that belongs in a member's backup. The log need not be enabled."""
-        for table in self._list_tables():
+        tables = self._list_tables()
+        if is_for_rollback:
+            tables.append("chunk_entries")  # Release 0.3 cannot derive them.
+        for table in tables:
             key, columns = self._get_shape(table)
             skipped = _get_skip_condition(table, table, member_id)
             for row in self._db.execute(f"SELECT {', '.join(key + columns)} FROM {table} WHERE NOT ({skipped})"):

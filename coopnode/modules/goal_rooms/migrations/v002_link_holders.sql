@@ -1,3 +1,8 @@
 -- Who else has had a guest's private link, and whether they could have entered the guest's address.
-ALTER TABLE room_guests ADD COLUMN shown_to TEXT NOT NULL DEFAULT '';
-ALTER TABLE room_guests ADD COLUMN is_email_from_link INTEGER NOT NULL DEFAULT 0;
+CREATE TABLE room_link_holders (
+    token_hash BLOB PRIMARY KEY,
+    room BLOB NOT NULL,
+    seat INTEGER NOT NULL,
+    shown_to TEXT NOT NULL,
+    is_email_from_link INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;

@@ -71,7 +71,13 @@ def copy_shop(tx: Transaction, context: NodeContext) -> BackupInfo:
 
 
 def write_single_copy(
-    tx: Transaction, info: BackupInfo, keys: MemberKeys, data_dir: DataDirectory, env: Environment
+    tx: Transaction,
+    info: BackupInfo,
+    keys: MemberKeys,
+    data_dir: DataDirectory,
+    env: Environment,
+    *,
+    is_for_rollback: bool = False,
 ) -> None:
     """Fill the directory `DataDirectory.single_copy`. The database may have an older schema. Raises OSError."""
     directory = LogDirectory(data_dir.single_copy)
@@ -91,7 +97,7 @@ def write_single_copy(
         )
         contents = chain[BackupRecord](
             [records.build_snapshot_record(changes, keys, is_single_copy=True)],
-            changes.iter_rows(keys.identity.member_id),
+            changes.iter_rows(keys.identity.member_id, is_for_rollback=is_for_rollback),
             records.iter_file_records([*records.list_settings(data_dir), *records.list_images(data_dir)]),
             [commit],
         )

@@ -88,7 +88,7 @@ def _create_backup(
                 return old_backups[0], ""  # reuse the backup of an unfinished upgrade
         log.info("backing up the node before upgrading to %s; this can take minutes", __version__)
         with open_read_only(data_dir.database, url) as tx:
-            files.write_single_copy(tx, info, keys, data_dir, env)
+            files.write_single_copy(tx, info, keys, data_dir, env, is_for_rollback=True)
         mkdir_durably(path, mode=0o700)
         data_dir.single_copy.rename(path / f"{own_stores.FOLDER_PREFIX}{info.member}")
         fsync_path(path)

@@ -1,2 +1,5 @@
--- The goods as the buyer saw them, as JSON. Empty for earlier requests.
-ALTER TABLE price_limits ADD COLUMN seen_lines TEXT NOT NULL DEFAULT '';
+-- For a row of price_limits, the goods as the buyer saw them, as JSON. Requests made by release 0.3 have none.
+CREATE TABLE seen_goods (
+    thread BLOB PRIMARY KEY,
+    seen_lines TEXT NOT NULL
+) STRICT;

@@ -12,6 +12,7 @@ _THREAD_TABLES = (
     "issued_invoices",
     "stock_reservations",
     "price_limits",
+    "seen_goods",
     "delivery_bookings",
     "payment_emails",
     "discount_uses",
@@ -47,6 +48,7 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
         sql = "UPDATE orders SET cart_id = ? WHERE thread = ? AND side = ?"
         tx.connection.execute(sql, (original.cart_id, thread_id, side))
         copy_rows(tx, source, "price_limits", "thread", thread_id)
+        copy_rows(tx, source, "seen_goods", "thread", thread_id)
         _copy_checkout(tx, source, original.cart_id)
         linked.append(thread_id)
     return linked

@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import astuple, replace
+from msgspec.structs import asdict, astuple, replace
 
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import StoredIn
@@ -198,7 +198,6 @@ class ReservationRow(Struct, frozen=True):
     """0 means that the stock was sold and has been deducted from the published quantity."""
 
 
-@StoredIn("price_limits", key="thread", renamed={"thread_id": "thread"})
 class PriceLimitRow(Struct, frozen=True):
     """A buyer's maximum total and delivery details, used to order automatically once the seller's quote arrives."""
 
@@ -567,15 +566,25 @@ class OrderTable(FeatureTable):
 
     def save_price_limit(self, price_limit: PriceLimitRow) -> None:
         """Insert or replace a buyer's price limit."""
-        self._save(price_limit)
+        columns = asdict(price_limit)
+        key = {"thread": columns.pop("thread_id")}
+        self._upsert("seen_goods", key, seen_lines=columns.pop("seen_lines"))
+        self._upsert("price_limits", key, **columns)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""
-        return self._select_one(PriceLimitRow, "WHERE thread = ?", (thread_id,))
+        return self._get(
+            PriceLimitRow,
+            "SELECT thread, cart_id, max_total_minor, currency, shipping_method, private, collector_id, payment_method,"
+            " min_payment_days, coalesce(seen_lines, '') FROM price_limits LEFT JOIN seen_goods USING (thread)"
+            " WHERE thread = ?",
+            (thread_id,),
+        )
 
     def delete_price_limit(self, thread_id: bytes) -> None:
         """Delete the price limit that a buyer set for an order, including the name and address stored with it."""
         self._execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
+        self._execute("DELETE FROM seen_goods WHERE thread = ?", (thread_id,))
 
     # Guests
 
