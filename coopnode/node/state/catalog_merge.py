@@ -134,6 +134,18 @@ def get_stock_merged_until_ms(tx: Transaction) -> int:
     return tx.meta.get_int(_STOCK_MERGED_UNTIL_KEY)
 
 
+def may_lack_sales(tx: Transaction, head: SignedHead) -> bool:
+    """Return whether a known head's stock was neither signed nor merged here. Release 0.3 kept no record of either."""
+    has_stock = head.stream.number == records.get_stream_number(STOCK)
+    is_merged = head.version.rev // 1_000 <= get_stock_merged_until_ms(tx)
+    return has_stock and not is_merged and not tx.own_heads.contains(head.head_id)
+
+
+def report_stock(tx: Transaction, branch: BranchRecords) -> None:
+    """Ask the operator to check the stock that differs in a branch which cannot be merged."""
+    _report_names(tx, {records.split_stock_key(key)[0] for collection, key in branch if collection == STOCK})
+
+
 def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogChanges) -> None:
     """Report the changes that the branch may have undone without knowing them. It deletes none of them."""
     changed = {(collection, key) for collection, keys in doubtful.edited.items() for key in keys}
@@ -145,6 +157,10 @@ def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogCh
             names.add(records.split_stock_key(key)[0] if collection == STOCK else key.decode(errors="replace"))
         if collection != STOCK and merged[collection, key] is None:
             del merged[collection, key]
+    _report_names(tx, names)
+
+
+def _report_names(tx: Transaction, names: set[str]) -> None:
     if names:
         with fork_report.edit_report(tx) as report:
             report.doubtful_records = sorted({*report.doubtful_records, *names})[:_MAX_REPORTED_RECORDS]

@@ -16,7 +16,7 @@ from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
 from coopnode.node.runtime.backups import other_copy, state, status
 from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult, TakeOverPublishing
-from coopnode.node.state import fork_report, keystore
+from coopnode.node.state import catalog_history, fork_report, keystore
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
 from coopnode.node.storage import open_database
 from coopnode.protocol.catalog.head import StreamVersion
@@ -129,6 +129,17 @@ def test_both_branches_edits_and_sales_survive(market: OrderEnvironment) -> None
     assert (get_stock(market)["flour"], get_stock(market)["rye"]) == (43, 7)
     assert list_alerts(market) == {"outdated_copy"}
     assert net["anna"].phase is PublisherPhase.READY
+
+
+def test_stock_is_named_if_the_history_cannot_tell_whether_it_includes_added_orders(market: OrderEnvironment) -> None:
+    sell(market, 3)
+    boot_image(market)
+    sell(market, 4)
+    anna = market.net["anna"]
+    # As for a head that release 0.3 has signed.
+    anna.context.database.write(catalog_history.accept_until, anna.stream.number, anna.version)
+    merge(market, "lost")
+    assert anna.context.database.read(fork_report.load_report).doubtful_records == ["flour"]
 
 
 def test_count_since_the_fork_wins_over_lost_sales(market: OrderEnvironment) -> None:
@@ -474,7 +485,7 @@ def test_edits_that_a_clone_passed_to_nobody_are_kept_or_named(market: OrderEnvi
     net.connect("image", "bert")
     assert (net["image"].get_titles().get("oats"), get_stock(market, "image")["oats"]) == ("Oats", 0)
     assert [*map(str, net["image"].context.database.read(lambda tx: [*status.describe_conflicts(tx)]))] == [
-        "The other copy may have undone changes that you made here to flour, oats. Check their prices and stock."
+        "Merging the other copy may have undone changes to flour, oats. Check their prices and stock."
     ]
 
 

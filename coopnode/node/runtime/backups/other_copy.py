@@ -22,7 +22,7 @@ from coopnode.node.p2p.request_handlers import handle_request
 from coopnode.node.runtime.backups import hooks, old_files, own_backup, restore, state, status
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult
-from coopnode.node.state import catalog_history, destinations, fork_report
+from coopnode.node.state import catalog_history, catalog_merge, destinations, fork_report
 from coopnode.node.state.catalog_merge import BranchDownload
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import OWN_STREAMS
@@ -142,6 +142,9 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
             for head in _list_heads(source, context):
                 _merge_catalog(tx, context, source, head)
             orders = list(chain.from_iterable(hooks.merge_orders.run(tx, context, source)))
+            for head in _list_heads(source, context):
+                if orders and catalog_merge.may_lack_sales(tx, head):
+                    catalog_merge.report_stock(tx, _compare_catalog(tx, source, head))
         except ProtocolError as error:
             raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
         _add_missing_documents(tx, source)
@@ -171,14 +174,19 @@ def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, h
     if catalog_history.is_known(tx, head):
         return
     context.ingest.verify_head(head)
+    differences = _compare_catalog(tx, source, head)
+    context.publisher.notice_other_copy(tx, head.version.rev // 1_000)
+    context.publisher.merge_branch(tx, head, differences)
+
+
+def _compare_catalog(tx: Transaction, source: Transaction, head: SignedHead) -> catalog_merge.BranchRecords:
     download = BranchDownload(tx, head)
     while not download.walk.is_done:
         for request in download.walk.next_requests():
             response = handle_request(source, request)
             assert isinstance(response, TrieResponse)
             download.receive(tx, request, response)
-    context.publisher.notice_other_copy(tx, head.version.rev // 1_000)
-    context.publisher.merge_branch(tx, head, download.records)
+    return download.records
 
 
 def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:

@@ -185,7 +185,7 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
         )
     if report.doubtful_records:
         yield Message(
-            "The other copy may have undone changes that you made here to {names}. Check their prices and stock.",
+            "Merging the other copy may have undone changes to {names}. Check their prices and stock.",
             names=", ".join(report.doubtful_records),
         )
 
