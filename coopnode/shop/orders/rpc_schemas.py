@@ -447,10 +447,13 @@ class CloseOrder(RpcRequest[OrderView], tag="order.close"):
 
     order: str
     not_collected: Annotated[bool, Option("You still have the goods; put them back into stock.")] = False
+    only_before_handover: bool = False
+    """Refuse if anything was sent or handed over."""
 
     def list_permissions(self) -> list[Permission]:
         """Giving up on money is for those who handle payments. A driver could otherwise hide the cash they took."""
-        return [self.permission] if self.not_collected else [self.permission, Permission.PAYMENTS_WRITE]
+        keeps_goods = self.not_collected and self.only_before_handover
+        return [self.permission] if keeps_goods else [self.permission, Permission.PAYMENTS_WRITE]
 
 
 class WriteOffOrder(RpcRequest[OrderView], tag="order.write_off"):

@@ -253,6 +253,8 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(tx, thread_id)
+    if have_goods_left(order) and request.only_before_handover:
+        raise InvalidInputError("These goods have been handed over. Ask a manager to close the order.")
     if have_goods_left(order) and not request.not_collected:
         return write_off_order(tx, context, WriteOffOrder(request.order))
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:

@@ -16,7 +16,7 @@ import pytest
 from coopnode.common.permissions import Role, get_permissions
 from coopnode.common.rpc import DeclaredOperation, list_required_permissions
 from coopnode.node.server.app import create_app
-from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.users.rpc_schemas import AddUser
 from tests.support.admin_session import AdminSession, is_confirmation, is_denied, start_session
 from tests.support.order_environment import create_environment
@@ -289,6 +289,21 @@ async def test_fulfillment_changes_quantities_but_no_price(tmp_path: Path) -> No
         assert (await node.node.execute(GetOrder(order))).total == before.total
         assert (await session.post_form(f"{path}/edit", **form, sku0="flour", quantity0="1")).status == 303
         assert (await node.node.execute(GetOrder(order))).total != before.total
+    market.net.close()
+
+
+@pytest.mark.parametrize(("shipment", "status"), [("ready", 303), ("shipped", 400), ("delivered", 400)])
+async def test_fulfillment_closes_an_order_only_before_its_handover(tmp_path: Path, shipment: str, status: int) -> None:
+    market = create_environment(tmp_path)
+    order = market.buy()
+    path = f"/admin/orders/{order}"
+    async with serve_member(market.net, "anna") as node:
+        await node.node.execute(AddUser("packer", Role.FULFILLMENT))
+        await node.node.execute(SubmitOrderAction(order=order, action="shipment", data={"status": shipment}))
+        session = await start_session(node, "packer")
+        assert ("only_before_handover" in (await session.get(path)).text) == (shipment == "ready")
+        assert is_denied(await session.post_form(f"{path}/close", not_collected="1"))
+        assert (await session.post_form(f"{path}/close", not_collected="1", only_before_handover="1")).status == status
     market.net.close()
 
 
