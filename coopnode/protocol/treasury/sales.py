@@ -52,6 +52,8 @@ class _Checkpoint(Struct, frozen=True):
     at_ms: int
     quoted_ms: int
     is_delivered: bool
+    highest_total_minor: int
+    """The most that a centrally billed order has cost since it was accepted."""
 
 
 _Moment = tuple[int, int]
@@ -195,15 +197,18 @@ def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
     state = OrderState(order.buyer, order.seller)
     quoted_ms = 0
     is_delivered = False
+    highest_total_minor = 0
     for at_ms, position in sorted(moments):
         if position >= 0:
             quote_id = state.quote_id
             state = order_reducer.apply_message(state, messages[position])
             quoted_ms = quoted_ms if state.quote_id == quote_id else at_ms
+        if state.number and state.is_centrally_billed:
+            highest_total_minor = max(highest_total_minor, state.total.total_minor)
         has_period_ended = delivery_ms is not None and delivery_ms <= at_ms
         is_delivered |= state.status in FULFILLED_STATUSES or (state.status is OrderStatus.SHIPPED and has_period_ended)
         if (at_ms, position) >= accrual:
-            yield _Checkpoint(state, at_ms, quoted_ms, is_delivered)
+            yield _Checkpoint(state, at_ms, quoted_ms, is_delivered, highest_total_minor)
 
 
 def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> tuple[int, int, int, int, int]:
@@ -214,7 +219,9 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     quoted_bp = (order.quote or {}).get("fee_bp", 0)
     # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
     is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
-    billed_minor = order.balance_due_minor if is_billed else 0
+    # So are payments. A seller could otherwise credit any amount in one month, and charge it in another.
+    lowest_minor = order.total.total_minor - checkpoint.highest_total_minor
+    billed_minor = max(order.balance_due_minor, lowest_minor) if is_billed else 0
     if _is_collected_by_other(order):
         billed_minor = order.collected_minor - order.remitted_minor
     # The supplier owes the fee on the bulk order.

@@ -93,10 +93,10 @@ def load_funding(
             fee_refunds[key] = max(0, min(credit_minor - arrears_minor, paid_minor))
     if not run.lines and all(row.outstanding_minor <= 0 for row in run.statements.values()):
         return fund_statements(run, fee_refunds)
-    year = books.build_statements(AccountingPeriod(max(0, period.first - 100), period.first - 1))  # Months are YYYYMM.
-    arrears = {key: -row.outstanding_minor for key, row in year.statements.items() if row.outstanding_minor < 0}
-    months = sorted({line.month for line in year.lines}) if arrears else []
-    earlier_runs = (books.build_statements(AccountingPeriod(month, month)) for month in months)
+    # Any cutoff could fall between a charge and its reversal, and turn the creditor into the debtor.
+    history = books.build_statements(AccountingPeriod(0, period.first - 1))
+    arrears = {key: -row.outstanding_minor for key, row in history.statements.items() if row.outstanding_minor < 0}
+    earlier_runs = books.split_statements(history) if arrears else ()
     funded = fund_statements(run, fee_refunds, sum_unpaid_claims(earlier_runs))
     for key in arrears.keys() & funded.keys():
         if funded[key].transfer_minor > 0:

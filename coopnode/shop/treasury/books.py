@@ -85,7 +85,18 @@ class CoopBooks(JournalBooks):
 
     def build_statements(self, months: AccountingPeriod) -> StatementRun:
         """Return all members' statements for some months. Reads those months' reports."""
-        lines, discrepancies = self._match_reports(months)
+        return self._build_run(months, *self._match_reports(months))
+
+    def split_statements(self, run: StatementRun) -> Iterator[StatementRun]:
+        """Yield the statements for each month of a run that has trade, oldest first."""
+        for month in sorted({line.month for line in run.lines}):
+            lines = [line for line in run.lines if line.month == month]
+            discrepancies = [trade for trade in run.discrepancies if trade.month == month]
+            yield self._build_run(AccountingPeriod(month, month), lines, discrepancies)
+
+    def _build_run(
+        self, months: AccountingPeriod, lines: list[StatementLine], discrepancies: list[StatementDiscrepancy]
+    ) -> StatementRun:
         sums = self.sum_statements(months, self._iter_trade(months, lines))
         for member_id, _month, currency in sum_trade(lines):  # Lines that cancel out still make a statement.
             sums.setdefault((member_id, currency), MemberStatement())

@@ -114,8 +114,10 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
                     f"{row.uncovered.text} for other members."
                 )
             if row.withheld.minor < 0:
+                if row.payable.minor > 0:
+                    output.print_line(f"Pay {row.member_name} {row.payable.text} now.")
                 output.print_line(
-                    f"{row.member_name} need not pay {format_minor(-row.withheld.minor, row.currency)} of this "
+                    f"{row.member_name} need not pay {format_minor(-row.withheld.minor, row.currency)} "
                     f"until {row.awaited_member_name} has paid for earlier months."
                 )
             elif row.withheld.minor:
@@ -252,11 +254,12 @@ def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
         for item in section.items
     ]
     output.print_table(("item", "order", "member", ">amount"), [*rows, ("balance", "", "", statement.balance.text)])
-    if minor := statement.outstanding.minor:
+    due = statement.payable if statement.withheld.minor < 0 else statement.outstanding
+    if minor := due.minor:
         text = format_minor(abs(minor), statement.currency)
         output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
     elif not statement.uncovered.minor:
-        output.print_line("Nothing is outstanding.")
+        output.print_line("Nothing is due now." if statement.withheld.minor else "Nothing is outstanding.")
 
 
 def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:

@@ -42,11 +42,12 @@ class FundedStatement(NamedTuple):
     @property
     def transfer_minor(self) -> int:
         """What the co-op can pay now or, if negative, what the member has to pay."""
-        if self.statement.outstanding_minor < 0:
-            return min(0, self.statement.outstanding_minor + self.deferred_minor)
-        payout_minor = min(self.statement.outstanding_minor + self._open_fee_minor, self.max_payout_minor)
+        due_minor = self.statement.outstanding_minor + self.deferred_minor
+        if due_minor < 0:
+            return due_minor
+        payout_minor = min(due_minor + self._open_fee_minor, self.max_payout_minor)
         fee_minor = max(self._open_fee_minor, -self.max_fee_refund_minor)
-        return min(self.statement.outstanding_minor, max(0, payout_minor - fee_minor))
+        return min(due_minor, max(0, payout_minor - fee_minor))
 
     @property
     def withheld_minor(self) -> int:
@@ -118,7 +119,9 @@ def fund_statements(
         member_id, currency = key
         statement = run.statements[key]
         debtor_ids = awaited.get(key, set())
-        if statement.outstanding_minor < 0 or not debtor_ids:
+        deferred_minor = sum(deferred[key].values())
+        is_payment_due = statement.outstanding_minor + deferred_minor < 0
+        if is_payment_due or not debtor_ids:
             debtor_ids = debtor_ids | {member_id}
         if (excess_minor := min(-funds[key], -statement.net_paid_minor)) > 0:
             overdrawn[currency] += excess_minor
@@ -140,7 +143,8 @@ def fund_statements(
         # Members can rewrite their reports after a payout, so any other claim could be for that same money again.
         payout_minor = max(0, funds[key] - overdrawn[currency] - unconfirmed[key])
         debtor_ids = awaited.get(key) or overdrawn_by.get(currency, {member_id})
-        uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor >= 0 else 0
+        deferred_minor = sum(deferred[key].values())
+        uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor + deferred_minor >= 0 else 0
         funded[key] = FundedStatement(
             statement,
             payout_minor,
@@ -148,7 +152,7 @@ def fund_statements(
             debtor_ids,
             uncovered_minor,
             unpaid_claims[key],
-            sum(deferred[key].values()),
+            deferred_minor,
             deferred_claims[key],
         )
     return funded

@@ -24,7 +24,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS, MemberStatement
+from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import parse_account
@@ -229,13 +229,13 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
     run = billing_statements.load_statements(tx, context, period)
-    statement = run.statements.get((member_id, currency), MemberStatement())
-    if not statement.get_settlement_entries():
+    funded = billing_statements.load_funding(tx, context, period, run).get((member_id, currency))
+    if funded is None or not (funded.can_settle or funded.is_waiting):
         raise InvalidInputError("This statement has no outstanding balance.")
+    statement = funded.statement
     has_left = not context.require_state().is_member(member_id)  # this node may lack their sales
     if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
         raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
-    funded = billing_statements.load_funding(tx, context, period, run)[member_id, currency]
     if request.expected_minor not in (None, funded.transfer_minor):
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."

@@ -34,9 +34,10 @@ class PayoutCheck:
         self._entries = self.books.journal.valid_entries
         self._state = context.require_state()
         self._approved = reports.list_approved_spending(tx, context.require_coop())
-        self._load_statements = cache(
-            lambda month: (
-                billing_statements.load_statements(tx, context, AccountingPeriod(month, month), self.books).statements
+        self._load_run = cache(lambda month: self.books.build_statements(AccountingPeriod(month, month)))
+        self._load_funding = cache(
+            lambda month: billing_statements.load_funding(
+                tx, context, AccountingPeriod(month, month), self._load_run(month)
             )
         )
         self.get_refunds = cache(
@@ -56,8 +57,10 @@ class PayoutCheck:
         for entry in self._entries:
             paid[claim := _get_claim(entry)] += entry.amount_minor
             is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
-            if entry.kind not in journal.INCOME_KINDS and is_relevant and paid[claim] > self._get_due_minor(claim):
-                yield entry
+            if entry.kind not in journal.INCOME_KINDS and is_relevant:
+                excess_minor = paid[claim] - self._get_due_minor(claim)
+                if excess_minor > 0 and excess_minor > self._get_deferred_minor(claim):
+                    yield entry
 
     def get_refund_paid_minor(self, member_id: bytes, year: int, currency: str) -> int:
         """Return the patronage refund paid to a member for a year."""
@@ -66,11 +69,19 @@ class PayoutCheck:
     def get_remaining_minor(self, entry: journal.JournalEntry) -> int:
         """Return the most that an outflow or a share payment may be, less refunds overpaid for other years."""
         claim = _get_claim(entry)
-        remaining_minor = self._get_due_minor(claim) - self._paid[claim]
+        remaining_minor = self._get_due_minor(claim) + self._get_deferred_minor(claim) - self._paid[claim]
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND:
             others = [other for other in self._paid if other[:3] == claim[:3] and other != claim]
             remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
         return max(0, remaining_minor)
+
+    def _get_deferred_minor(self, claim: _Claim) -> int:
+        """Return the debts that do not lower a payout, because they are not due yet. Reads all earlier months."""
+        kind, currency, member_id, month = claim
+        if kind is not journal.JournalEntryKind.PAYOUT:
+            return 0
+        funded = self._load_funding(month).get((member_id, currency))
+        return funded.deferred_minor if funded else 0
 
     def _get_due_minor(self, claim: _Claim) -> int:
         kind, currency, subject, period = claim
@@ -86,7 +97,7 @@ class PayoutCheck:
             if kind is journal.JournalEntryKind.SHARE_PAYMENT:
                 return price_minor + self._paid[journal.JournalEntryKind.SHARE_REPAYMENT, currency, subject, 0]
             return self._paid[journal.JournalEntryKind.SHARE_PAYMENT, currency, subject, 0] - price_minor
-        statement: MemberStatement = self._load_statements(period).get((subject, currency), MemberStatement())
+        statement: MemberStatement = self._load_run(period).statements.get((subject, currency), MemberStatement())
         fee_credit_minor = statement.fee_paid_minor - statement.fee_minor
         if kind is journal.JournalEntryKind.FEE_REFUND:
             return fee_credit_minor + self._paid[claim]

@@ -148,6 +148,17 @@ def test_order_on_statement_bills_full_amount_owed() -> None:
     assert first.statement_minor + cash.statement_minor + returned.statement_minor == harness.order.balance_due_minor
 
 
+def test_seller_cannot_move_more_than_the_price_through_the_statement() -> None:
+    harness = OrderHarness()
+    harness.place_order([FLOUR], PARCEL, quote_fields={"on_statement": True})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
+    harness.send(OrderSide.BUYER, "receive")
+    for event in ("confirm_payment", "confirm_payment", "refund", "refund", "confirm_payment"):
+        assert harness.send(OrderSide.SELLER, event, amount_minor=500_000) is None
+    harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 2]])
+    assert [sale.statement_minor for sale in get_sales(harness)] == [7_010, -7_010, 7_010, -7_010, -2_140]
+
+
 def test_only_orders_between_two_members_go_on_statement() -> None:
     harness = OrderHarness()
     order = harness.place_order([FLOUR], PARCEL, quote_fields={"on_statement": True})

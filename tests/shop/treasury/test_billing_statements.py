@@ -129,6 +129,25 @@ def test_treasurer_settles_statements_without_counting_them_as_income(transport:
     assert (journal.count("  Assets:Treasury"), "Assets:Treasury  -21.00 EUR" in journal) == (2, True)
 
 
+@pytest.mark.parametrize(("days", "month"), [(31, "2027-02"), (396, "2028-02")])
+def test_credit_for_an_unpaid_order_never_costs_its_seller(transport: FakeTransport, days: int, month: str) -> None:
+    net = transport.net
+    set_policy(net, "fee_bp", 0)
+    unpaid = complete_order(transport, "anna", "bert", 2)
+    publish_all_accounts(transport)
+    pass_days(transport, days)
+    transport.execute("bert", rpc(SubmitOrderAction), order=unpaid, action="dispute", data={"text": "Torn"})
+    complete_order(transport, "anna", "cara", 2)
+    publish_all_accounts(transport)
+    appoint_treasurer(net, "cara")
+    anna = net["anna"].member_id.hex()
+    net.run_operation("cara", rpc(MarkStatementPaid), member=net["cara"].member_id.hex(), period=month)
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="payout", amount="1.40", member=anna, period=month)
+    assert net.run_operation("cara", rpc(MarkStatementPaid), member=anna, period=month)["amount"]["minor"] == 2_000
+    with pytest.raises(InvalidInputError, match="still awaits"):
+        net.run_operation("cara", rpc(MarkStatementPaid), member=net["bert"].member_id.hex(), period=month)
+
+
 def test_repeated_settlement_is_recorded_once(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     net = transport.net
     complete_order(transport, "anna", "bert", 2)

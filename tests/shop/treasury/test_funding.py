@@ -86,6 +86,15 @@ def test_debt_to_a_member_in_arrears_waits_and_does_not_reach_their_accomplice()
     assert list(map(february.settle, "ac")) == [-70, 70]
 
 
+def test_debt_that_waits_holds_up_no_other_payout() -> None:
+    for sold_minor in (50, 100, 150):
+        january = Month(ba=100)
+        february = Month(january, ab=100, ca=sold_minor)
+        assert list(map(february.settle, "acaab")) == [0, -sold_minor, sold_minor, 0, 0]
+        january.settle("b")
+        assert list(map(february.settle, "bab")) == [0, -100, 100]
+
+
 def draw_debts(rng: Random, names: str) -> dict[str, int]:
     return {"".join(rng.sample(names, 2)): rng.choice((1, 70, 100, 10**15)) for _ in range(rng.randint(0, 12))}
 
