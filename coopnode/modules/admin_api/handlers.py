@@ -209,7 +209,9 @@ def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.Import
         file = Path(directory) / "API upload"
         file.write_bytes(body.content.encode())
         try:
-            outcome = runner.run_import(call.execute, data_dir, file, options, lambda _: body.confirm)
+            outcome = runner.run_import(
+                call.execute, data_dir, file, options, lambda pending: body.confirm or pending.is_routine
+            )
         except UnreadableFileError as error:
             raise InvalidInputError(error.message) from error
     preview = outcome.preview
@@ -217,7 +219,7 @@ def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.Import
     if preview is None:
         problems = "; ".join(row.translate() for row in outcome.report.bad_rows)
         raise InvalidInputError("Nothing was changed. Invalid rows: {problems}.", problems=problems)
-    if warnings and not (body.confirm or body.dry_run):
+    if not (outcome.is_routine or body.confirm or body.dry_run):
         raise NodeError(
             "{warnings} Nothing was changed. To import the file as it is, set 'confirm'.",
             warnings=" ".join(warnings),

@@ -89,7 +89,7 @@ def import_inventory(
                 for remark in () if yes else pending.report.remarks:  # Otherwise the summary has them.
                     output.print_note(str(remark))
                 _print_questions(pending)
-                return yes or (is_interactive() and _prompt(pending))
+                return yes or (_prompt(pending) if is_interactive() else pending.is_routine)
 
             outcome = runner.run_import(
                 client.execute, state.data_dir, file, options, confirm, advance, is_remote=client.is_running

@@ -229,6 +229,7 @@ class ImportDiff:
             missing=self._counts["missing"],
             unknown_skus=self.unknown_skus,
             differences=list(self.iter_examples()),
+            routine_warning_count=min(1, self._findings[_Finding.SOLD_AGAIN]),
         )
 
     # Plausibility

@@ -80,6 +80,8 @@ class ImportPreview(Struct):
     differences: list[ListingChange] = []
     warnings: list[Message] = []
     """Implausible changes, which the seller should confirm."""
+    routine_warning_count: int = 0
+    """How many of them an ordinary file causes too. Those do not stop an unattended import."""
     published_records: int = 0
     plan_id: str = ""
 

@@ -65,6 +65,11 @@ class ImportOutcome:
         """Whether the inventory now matches the file."""
         return self.status is not None
 
+    @property
+    def is_routine(self) -> bool:
+        """Whether the import may go on if nobody is there to answer its questions."""
+        return self.preview is not None and len(self.questions) == self.preview.routine_warning_count
+
 
 def run_import(
     execute: RpcExecutor,

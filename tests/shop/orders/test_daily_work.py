@@ -373,5 +373,7 @@ def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) ->
     for status in ("ready", "delivered"):
         for text in ("sku,quantity\nflour,50\n", "sku,title,price,quantity\nflour,Flour,2.50,50\n"):
             assert "sold twice" in str(shop.import_text(text).questions[0])
+        assert shop.import_text("sku,quantity\nflour,50\n").is_routine
+        assert not shop.import_text("sku,price,quantity\nflour,999,50\n").is_routine
         run(env, SubmitOrderAction, order=order["id"], action="shipment", data={"shipment": 1, "status": status})
     assert shop.import_text("sku,quantity\nflour,50\n").is_imported
