@@ -80,6 +80,7 @@ TAX_CATEGORY_NAMES = {
 }
 METHOD_NAMES = {
     "cash": Message("Cash"),
+    "card": Message("Card terminal"),
     "transfer": Message("Bank transfer"),
     "prepaid_credit": Message("From prepaid credit (no new money)"),
     "collector": Message("Collected by another member"),

@@ -463,6 +463,8 @@ def send_order_event(
                 **fields,
                 "event": kind.value,
             }
+            if kind is OrderEventKind.REFUND and (method := payment_status.get_counter_method(order)):
+                body.setdefault("method", method)
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, order, body)

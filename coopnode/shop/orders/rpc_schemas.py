@@ -391,6 +391,9 @@ class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
     offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of customers to skip.")] = 0
 
 
+CounterPayment = Literal["", "cash", "card", "check"]
+
+
 class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """Enter and accept an order that a customer gives you by phone or at the counter."""
 
@@ -417,6 +420,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The customer's wishes, for the packer and the driver."""
     correct_stock: bool = False
     """The goods are there, so a stock quantity that is too low is raised first."""
+    paid_by: CounterPayment = ""
+    """How the customer has paid, for the books. Requires `is_paid`. Empty for the order's payment method."""
 
     def list_permissions(self) -> list[Permission]:
         """Recording the payment, the handover and a stock correction need their own permissions."""

@@ -73,6 +73,8 @@ from coopnode.shop.taxes.places import find_origin
 
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
     """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
+    if request.paid_by and not request.is_paid:
+        raise InvalidInputError("Confirm that the customer has paid, or leave this empty.").for_field("paid_by")
     mailbox = MessageBox(tx, context)
     key = request.idempotency_key or context.env.random_bytes(16).hex()
     secret = derive_secret(context.keys, f"staff order {key}")[:32]
@@ -96,8 +98,9 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     if request.is_paid and order.total.total_minor:
         # An order without goods cannot have "payment at pickup", but is paid at the counter all the same.
         is_unshipped = (order.shipping_method or {}).get("kind") == events.ShippingKind.NONE
-        method = {"method": "cash"} if is_unshipped and request.is_handed_over and not request.payment_method else {}
-        send(OrderEventKind.CONFIRM_PAYMENT, **method)
+        is_cash = is_unshipped and request.is_handed_over and not request.payment_method
+        method = request.paid_by or ("cash" if is_cash else "")
+        send(OrderEventKind.CONFIRM_PAYMENT, **({"method": method} if method else {}))
     if request.is_handed_over:
         send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
     if request.is_paid and request.is_handed_over:

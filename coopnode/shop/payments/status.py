@@ -44,6 +44,8 @@ JOINT_PREFIX = "joint:"
 """Followed by the name of one of a site's payment methods, it names that method for any seller's order."""
 JOINT_SEAT = 2
 """The seat of the payer in a joint payment; see `joint`."""
+COUNTER_METHODS = ("cash", "card", "check")
+"""How staff can be paid, whatever the order's payment method."""
 VIA_COLLECTOR = "collector"
 """The `method` of the payments that another member has collected, and of their refunds."""
 VIA_JOINT_PAYMENT = "joint_payment"
@@ -138,6 +140,12 @@ def find_closed_debt(order: OrderState) -> int | None:
         if event.body.get("text") == NOT_PAID and have_goods_left(order):
             return order.history.index(event)
     return None
+
+
+def get_counter_method(order: OrderState) -> str:
+    """Return how the latest payment was made, if that is one of `COUNTER_METHODS`, or else ""."""
+    methods = [event.body.get("method", "") for event in iter_events(order, OrderEventKind.CONFIRM_PAYMENT)]
+    return methods[-1] if methods and methods[-1] in COUNTER_METHODS else ""
 
 
 def have_goods_left(order: OrderState) -> bool:

@@ -269,6 +269,7 @@ def get_kind_label(kind: str) -> str:
         PaymentKind.STRIPE: _("Card or wallet"),
         status.DOOR: _("Pay at the door"),
         status.CHECK: _("Pay by check"),
+        "card": _("Card terminal"),
         status.ON_ACCOUNT: _("On account"),
         status.PREPAID_CREDIT: _("Prepaid credit"),
         status.VIA_COLLECTOR: _("Collected by another member"),

@@ -377,3 +377,12 @@ def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) ->
         assert not shop.import_text("sku,price,quantity\nflour,999,50\n").is_routine
         run(env, SubmitOrderAction, order=order["id"], action="shipment", data={"shipment": 1, "status": status})
     assert shop.import_text("sku,quantity\nflour,50\n").is_imported
+
+
+@pytest.mark.parametrize("method", ["cash", "card", "check"])
+def test_counter_sale_records_how_it_was_paid(env: OrderEnvironment, method: str) -> None:
+    with pytest.raises(InvalidInputError, match="Confirm that the customer has paid"):
+        enter(env, 1, paid_by=method)
+    order = enter(env, 1, is_paid=True, is_handed_over=True, paid_by=method)
+    order = run(env, SubmitOrderAction, order=order["id"], action="refund", data={"amount_minor": 50})
+    assert [row["method"] for row in order["payment"]["transactions"]] == [method, method]

@@ -119,9 +119,17 @@ def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
 @click.option("--paid", is_flag=True, help="The customer has paid.")
+@click.option("--paid-by", type=click.Choice(("cash", "card", "check")), help="How they paid, with --paid.")
 @click.option("--handed-over", is_flag=True, help="The customer has the goods.")
 def create_order(
-    state: CliContext, /, items: tuple[str, ...], *, paid: bool, handed_over: bool, **details: str
+    state: CliContext,
+    /,
+    items: tuple[str, ...],
+    *,
+    paid: bool,
+    paid_by: rpc_schemas.CounterPayment | None,
+    handed_over: bool,
+    **details: str,
 ) -> None:
     """Enter a phone or counter order for ITEMS (SKU or SKU=QUANTITY)."""
     lines = [
@@ -138,6 +146,7 @@ def create_order(
             certificate=details["certificate"],
             exempt_tax=details["exempt_tax"],
             note=details["note"],
+            paid_by=paid_by or "",
         )
     )
     output.exit_if_json(view)
