@@ -158,7 +158,8 @@ def test_recreated_brand_has_no_licenses(coop: InMemoryCoop) -> None:
     assert get_logo_visibility(coop) == [False] * 3
 
 
-def test_lookalike_name_counts_as_unlicensed_use(coop: InMemoryCoop) -> None:
-    imitation = LOAF | {"brand": "The V\N{CYRILLIC SMALL LETTER A}lley-Bread"}
+@pytest.mark.parametrize("name", ["The V\N{CYRILLIC SMALL LETTER A}lley-Bread", "Valley Bread™"])
+def test_lookalike_name_counts_as_unlicensed_use(coop: InMemoryCoop, name: str) -> None:
+    imitation = LOAF | {"brand": name}
     coop.run_operation("bert", rpc(AddListing), sku="loaf", listing=imitation)
     assert get_logo_visibility(coop) == [False] * 3

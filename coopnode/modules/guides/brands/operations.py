@@ -93,7 +93,10 @@ def get_listing_brand(
     brand_name = str(listing.get("brand", "")).strip()
     all_brands: dict[str, CoopBrand] = catalog.get_or_compute("brands", lambda: load_brands(tx, context))
     exact = [brand for brand in all_brands.values() if brand.name.casefold() == brand_name.casefold()]
-    matches = exact or [brand for brand in all_brands.values() if get_name_keys(brand.name) & get_name_keys(brand_name)]
+    names = (brand_name, slugify(brand_name))  # The slug lacks signs such as ™, which would be read as letters.
+    matches = exact or [
+        brand for brand in all_brands.values() for name in names if get_name_keys(brand.name) & get_name_keys(name)
+    ]
     if not matches:
         return None
     coop_brand = matches[0]
