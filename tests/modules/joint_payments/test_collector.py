@@ -32,9 +32,12 @@ from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop
 from tests.modules.stripe.card_shop import CardShop
 from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
+from tests.support.admin_session import log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.message_recovery import back_up, restore
 from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER
+from tests.support.served_members import serve_member
 from tests.support.stripe_server import API_KEY, running_stripe
 
 
@@ -535,3 +538,18 @@ def test_reported_transfer_keeps_the_orders_longer_but_pays_nothing(coop: Collec
     coop.env.send_event("bert", cart.orders["bert"], "cancel")
     coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
     assert (coop.get_balance(cart), list_tasks(coop)) == (0, [])
+
+
+async def test_pages_explain_a_refund_that_is_due_and_a_debt_that_waits(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="20")
+    publish_all_accounts(coop.env.post)
+    async with serve_member(coop.env.net, "anna") as node:
+        admin = await log_in_admin(node)
+        assert "Refunds to agree with your collector" in parse_page(await admin.get("/admin")).text
+        text = parse_page(await admin.get("/admin/treasury/statement?period=2028-01")).text
+        assert "Nothing is due now." in text
+        assert "only after payment from bert" in text
