@@ -319,7 +319,7 @@ def _check_status(status: int) -> None:
     if status == APPEND_STATUSES[AppendOutcome.FULL]:
         raise StoreRefusedError("it has no room for this backup")
     if status == 403:
-        raise KeyRefusedError("it does not accept this key")
+        raise KeyRefusedError("it does not accept this key, or has yet to upgrade from 0.3")
     if status == 404:
         raise StoreError("it lacks a backup that it has listed")
     if status != 200:
