@@ -465,4 +465,4 @@ def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError 
         return StorageUnavailableError(
             f"Disk I/O error on {path}. Copy the data directory to another disk and run `coopnode doctor` there."
         )
-    return StorageError(f"Database error in {path}: {text}")
+    return StorageError(" ".join([f"Database error in {path}: {text}", *getattr(error, "__notes__", ())]))

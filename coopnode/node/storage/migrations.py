@@ -11,6 +11,7 @@ that such a migration made. An older version thereby knows that it is safe, and 
 from __future__ import annotations
 
 import re
+import sqlite3
 from binascii import crc32
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -65,7 +66,11 @@ def create_named_migration(name: str, sql: str) -> Callable[[Any], None]:
     """Return the function that runs *sql* on a connection, and keeps its definitions if it is additive."""
 
     def migrate(db: Any) -> None:
-        _execute_statements(db, sql)
+        try:
+            _execute_statements(db, sql)
+        except sqlite3.Error as error:
+            error.add_note(f"(in migration {name})")
+            raise
         if not name.startswith("v001_baseline") and is_additive(sql):
             definitions = ";".join(part for part in sql.split(";") if part.lstrip().startswith(("CREATE", "ALTER")))
             db.execute(f"INSERT INTO {DEFINITIONS_TABLE} (name, statements) VALUES (?, ?)", (name, definitions))

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from coopnode import __version__
-from coopnode.node.storage import StorageError, database, open_database, versions
+from coopnode.node.storage import StorageError, database, migrations, open_database, versions
 from tests.node.storage.old_databases import KILLED_MIGRATION_SCRIPT, ROOT, create_old_database, read_applied_migrations
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
@@ -50,6 +50,13 @@ def test_failed_migration_rolls_back_whole_upgrade(tmp_path: Path) -> None:
     connection.close()
     open_database(path).close()
     assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
+
+
+def test_failed_migration_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    broken = migrations.create_named_migration("notices.v002_pinned", "CREATE TABEL pins")
+    monkeypatch.setattr(migrations, "MIGRATIONS", [*migrations.MIGRATIONS, broken])
+    with pytest.raises(StorageError, match=r"syntax error \(in migration notices.v002_pinned\)"):
+        open_database(tmp_path / "node.db")
 
 
 def test_killed_upgrade_is_rolled_back(tmp_path: Path) -> None:
