@@ -16,6 +16,8 @@ from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.treasury import reports
 
 MAX_DOCUMENTS_PER_CHARGE = 50
+_NEARBY_MONTHS = (0, 1, 202701 - 202612)
+"""The differences between equal or adjacent months, written as YYYYMM."""
 
 
 def _parse(message: DirectMessage) -> BillRecord:
@@ -37,7 +39,7 @@ def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
         is_known = any(first_ms <= record.at_ms <= last_ms for first_ms, last_ms in terms)
     else:  # around the turn of a month, the two nodes can date a commission differently
         is_known = any(
-            key._replace(month=record.key.month) == record.key and abs(key.month - record.key.month) in (0, 1, 89)
+            key._replace(month=record.key.month) == record.key and abs(key.month - record.key.month) in _NEARBY_MONTHS
             for key in service.load_commissions(tx)
         )
     if not is_known:
