@@ -12,6 +12,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 from msgspec import NODEFAULT, Struct, structs
 
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.i18n import to_entered_date
 from coopnode.protocol.durations import DAY_MS
 
 FOREVER_MS = 2**53
@@ -55,7 +56,7 @@ class Input:
         "text"
     )
     """An `int` field receives minor units of the request's `currency` for an amount, basis points for a percentage,
-    thousandths for a quantity, and the day's last millisecond in UTC for a date. A `str` field receives the text."""
+    thousandths for a quantity, and the day's last local millisecond for a date. A `str` field receives the text."""
     name: str = ""
     """What the form calls it, if not the field's name."""
     _: KW_ONLY
@@ -111,9 +112,15 @@ def parse_date_ms(text: str, field: str = "") -> int:
     return int(datetime.combine(parse_date(text, field), time.min, UTC).timestamp()) * 1_000
 
 
-def parse_last_day_ms(text: str, field: str = "") -> int:
-    """Like `parse_date_ms`, for the day's last millisecond."""
-    return parse_date_ms(text, field) + DAY_MS - 1
+def parse_last_day_ms(text: str, zone: tzinfo, field: str = "") -> int:
+    """Like `parse_date`, for the day's last millisecond in *zone*."""
+    last_second = time(23, 59, 59, fold=1)  # the later one, where clocks go back at midnight
+    return int(datetime.combine(parse_date(text, field), last_second, zone).timestamp()) * 1_000 + 999
+
+
+def format_last_day(until_ms: int | None, zone: tzinfo) -> str:
+    """Return the day from which `parse_last_day_ms` gives this time, or "" for None."""
+    return "" if until_ms is None else str(to_entered_date(until_ms, zone))
 
 
 def parse_period_ms(first_day: str, last_day: str, zone: tzinfo, now_ms: int) -> tuple[int, int]:

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import re
 from base64 import b32encode
+from datetime import tzinfo
 from typing import Any
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.inputs import format_period, parse_last_day_ms, parse_percentage, parse_period_ms
+from coopnode.common.inputs import format_last_day, format_period, parse_last_day_ms, parse_percentage, parse_period_ms
 from coopnode.common.money import parse_price_input
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.queries import CatalogReader
@@ -43,7 +44,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDisc
     record = {"name": " ".join(request.name.split()), "audience": audience}
     record |= _parse_amount(request, context.config.currency)
     criterion = request.criterion if audience == CRITERION else None
-    record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request)})
+    record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request, context.config.zone)})
     _validate_discount(context, record)
     key = _make_key(request.name)
     existing = _load_own_discounts(tx, context)
@@ -76,9 +77,9 @@ def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListD
         for rule in rules:
             if buyer is not None and discounts.matches_buyer(rule, buyer) and not discounts.is_expired(rule, now_ms):
                 effective = {"discount_bp": discounts.get_discount_bp(rule, buyer)} if "discount_bp" in rule else {}
-                available.append(_build_view(member_id, {**rule, **effective}, catalog, now_ms))
+                available.append(_build_view(member_id, {**rule, **effective}, catalog, context))
     own_discounts = [
-        _build_view(context.member_id, rule, catalog, now_ms) for rule in _load_own_discounts(tx, context).values()
+        _build_view(context.member_id, rule, catalog, context) for rule in _load_own_discounts(tx, context).values()
     ]
     return schemas.DiscountList(get_publication_status(tx, context), own_discounts, available)
 
@@ -97,7 +98,7 @@ def _parse_amount(request: schemas.SetDiscount, default_currency: str) -> Discou
     return {"discount_bp": discount_bp}
 
 
-def _parse_conditions(request: schemas.SetDiscount) -> DiscountRule:
+def _parse_conditions(request: schemas.SetDiscount, zone: tzinfo) -> DiscountRule:
     """Parse the discount's scope and end date. Raises InvalidInputError."""
     min_quantity = request.min_quantity.strip()
     last_day = request.until.strip()
@@ -109,7 +110,7 @@ def _parse_conditions(request: schemas.SetDiscount) -> DiscountRule:
         "skus": list(dict.fromkeys(request.skus)),
         "min_quantity": int(min_quantity) if min_quantity else None,
         "applies_to_tiers": request.applies_to_tiers,
-        "until_ms": parse_last_day_ms(last_day, "until") if last_day else None,
+        "until_ms": parse_last_day_ms(last_day, zone, "until") if last_day else None,
     }
 
 
@@ -146,7 +147,9 @@ def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
         raise InvalidInputError("The discount end date is in the past. Choose a later date.")
 
 
-def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> schemas.DiscountView:
+def _build_view(
+    seller: bytes, rule: DiscountRule, catalog: CatalogReader, context: NodeContext
+) -> schemas.DiscountView:
     return schemas.DiscountView(
         name=rule["name"],
         seller=catalog.get_named_member(seller),
@@ -162,7 +165,8 @@ def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_m
         min_quantity=rule.get("min_quantity"),
         applies_to_tiers=rule.get("applies_to_tiers", False),
         until_ms=rule.get("until_ms"),
-        is_expired=discounts.is_expired(rule, now_ms),
+        until=format_last_day(rule.get("until_ms"), context.config.zone),
+        is_expired=discounts.is_expired(rule, context.env.now_ms()),
     )
 
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from datetime import UTC
 from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.common.inputs import Argument, Input, Option, format_period
+from coopnode.common.inputs import Argument, Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
@@ -29,12 +28,9 @@ class DiscountView(Struct):
     min_quantity: int | None
     applies_to_tiers: bool
     until_ms: int | None
+    until: str
+    """The last valid day in this shop's time zone as YYYY-MM-DD, or empty."""
     is_expired: bool
-
-    @property
-    def until(self) -> str:
-        """The last valid day as YYYY-MM-DD, or empty."""
-        return "" if self.until_ms is None else format_period(0, self.until_ms + 1, UTC)[1]
 
 
 class DiscountList(PublishResult):

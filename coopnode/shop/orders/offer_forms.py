@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from datetime import timedelta
 
 from msgspec import Struct
 
 from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import to_date
-from coopnode.common.inputs import parse_date, parse_date_ms
+from coopnode.common.inputs import parse_date, parse_last_day_ms
 from coopnode.common.money import (
     find_currencies,
     format_amount,
@@ -26,7 +27,6 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
-from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.treasury.statements import is_central_billing_enabled
@@ -91,11 +91,13 @@ def submit_offer(
     if form.shipping_tax not in ("", "included", "added"):
         raise InvalidInputError("Invalid input: {detail}.", detail="shipping_tax = included | added")
     delivery_date = _parse_delivery_date(context, form.delivery_date)
-    until_ms = default_until_ms or (terms.now_ms // DAY_MS + DEFAULT_VALID_DAYS + 1) * DAY_MS - 1
+    zone = context.config.zone
+    default_day = to_date(terms.now_ms, zone) + timedelta(days=DEFAULT_VALID_DAYS)
+    until_ms = default_until_ms or parse_last_day_ms(str(default_day), zone)
     if form.expires:
-        until_ms = parse_date_ms(form.expires, "expires") + DAY_MS - 1
+        until_ms = parse_last_day_ms(form.expires, zone, "expires")
     if delivery_date:  # A later order would be promised for a day that has passed.
-        until_ms = min(until_ms, parse_date_ms(delivery_date) + DAY_MS - 1)
+        until_ms = min(until_ms, parse_last_day_ms(delivery_date, zone))
     # Who has requested a quote chooses among the seller's methods when ordering it.
     states_payment = request_thread is None or form.payment or form.payment_days
     if replaces is not None:

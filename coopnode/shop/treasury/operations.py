@@ -356,7 +356,7 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     record |= _date_record(tx, context, request.date)
     if request.until.strip():
-        record["until_ms"] = parse_last_day_ms(request.until, "until")
+        record["until_ms"] = parse_last_day_ms(request.until, context.config.zone, "until")
     if proposal := request.proposal.strip():
         record["poll"] = _find_spending_poll(tx, context, proposal)
     if not record.get("url", "https://").startswith(("https://", "http://")):

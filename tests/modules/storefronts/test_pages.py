@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from hashlib import sha256
 from html import unescape
 from io import BytesIO
@@ -25,6 +26,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     GetStorefront,
     GrantLicense,
     ListCommissions,
+    ListLicenses,
     RevokeLicense,
     SetSection,
     SetStorefront,
@@ -433,6 +435,7 @@ async def test_member_requests_a_license(mill: RunningNode, member: AdminSession
 
 
 async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSession) -> None:
+    mill.node.context.config = replace(mill.node.context.config, time_zone="America/Los_Angeles")
     path = "/admin/storefronts/license"
     license_form = {
         "members": f"{CORNER}, Bolts",
@@ -444,6 +447,8 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
     text = parse_page(await member.get("/admin/storefronts")).text
     for expected in ("Bakers", "7.5 % commission", "Food › Bread", "CH", "organic", "31 Dec 2099"):
         assert expected in text
+    licenses = (await mill.node.execute(ListLicenses())).licenses
+    assert 4_102_473_599_999 in [terms.until_ms for terms in licenses]  # just before 2100-01-01 08:00 UTC
     for field, sentence in (
         ("commission", "is not a valid percentage"),
         ("until", "Enter the date"),

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
+from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +18,12 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import own_records
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES
+from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.shop.cart import estimate
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.discounts.pricing import CustomerPrices
 from coopnode.shop.discounts.rpc_schemas import ListDiscounts, RemoveDiscount, SetDiscount
+from coopnode.shop.orders.offer_forms import OfferLineInput, OfferTermsInput, submit_offer
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
@@ -150,3 +155,28 @@ def test_discounted_yen_line_is_rounded_once(order_env: OrderEnvironment) -> Non
     order = order_env.view_order("bert", order_env.buy(("tea", 10), price_limit=None))
     assert order["lines"][0]["unit_price"]["text"] == "874.125 JPY"
     assert order["total"]["text"] == "8741 JPY"
+
+
+@pytest.mark.parametrize(
+    ("zone", "day", "midnight"),
+    [
+        ("America/Vancouver", "2027-07-10", "2027-07-11T07:00Z"),
+        ("Europe/Berlin", "2027-03-28", "2027-03-28T22:00Z"),  # a day of 23 hours
+        ("America/Santiago", "2027-04-03", "2027-04-04T04:00Z"),  # its last hour repeats
+    ],
+)
+def test_discounts_and_offers_end_at_the_shops_midnight(
+    order_env: OrderEnvironment, zone: str, day: str, midnight: str
+) -> None:
+    context = order_env.net["anna"].context
+    context.config = replace(context.config, time_zone=zone)
+    until_ms = int(datetime.fromisoformat(midnight).timestamp()) * 1_000 - 1
+    set_discount(order_env, until=day)
+    (discount,) = order_env.net.run_operation("anna", rpc(ListDiscounts))["discounts"]
+    assert (discount["until"], discount["until_ms"]) == (day, until_ms)
+
+    line = OfferLineInput(number=1, sku="flour", title="", quantity=1, price="", tax="")
+    buyer = make_party_id(order_env.net["bert"].member_id, 0)
+    for form in (OfferTermsInput(expires=day), OfferTermsInput(expires="2027-12-01", delivery_date=day)):
+        offer = context.write(partial(submit_offer, context=context, lines=[line], form=form, buyer=buyer))
+        assert offer.until_ms == until_ms

@@ -304,7 +304,8 @@ def test_days_are_those_of_the_shops_zone() -> None:
     assert format_period(from_ms, until_ms, zone) == days
     with i18n.use_zone(zone):
         assert i18n.format_datetime(from_ms) == "28 Mar 2027, 00:00 CET"
-        assert i18n.format_date(parse_last_day_ms("2027-03-28")) == "28 Mar 2027"
+        assert i18n.format_date(parse_last_day_ms("2027-03-28", ZoneInfo("UTC"))) == "28 Mar 2027"
+    assert parse_last_day_ms("2027-03-28", zone) == until_ms - 1
 
 
 def test_fixed_code_carries_over_to_other_goods(env: OrderEnvironment) -> None:

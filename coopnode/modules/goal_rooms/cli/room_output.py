@@ -144,7 +144,7 @@ def print_offers(room: schemas.RoomResponse) -> None:
         output.print_line(
             f"Order {offer.order_number or 'status'}: {offer.order_status}."
             if offer.order_status
-            else f"Valid until {format_day(offer.expires_ms)}."
+            else f"Valid until {output.format_time(offer.expires_ms)[:16]}."
         )
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
-
 import click
 
 from coopnode.modules.guides.brands import rpc_schemas as schemas
@@ -37,8 +35,7 @@ def _print_brands(result: schemas.BrandList) -> None:
 def _format_scope(grant: schemas.BrandLicense) -> str:
     parts = [" > ".join(grant.category), grant.tag, ", ".join(grant.skus)]
     if grant.until_ms:
-        day = datetime.fromtimestamp(grant.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (expired)' if grant.is_expired else ''}")
+        parts.append(f"until {grant.until}{' (expired)' if grant.is_expired else ''}")
     scope = ", ".join(filter(None, parts)) or "everything"
     return f"{scope} (after `coopnode guide confirm {grant.guide}`)" if grant.is_guide_unread else scope
 

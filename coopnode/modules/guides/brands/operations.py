@@ -14,7 +14,7 @@ from msgspec import Struct, convert
 from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.inputs import parse_last_day_ms
+from coopnode.common.inputs import format_last_day, parse_last_day_ms
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.modules.guides import confirmations, office_records
@@ -119,6 +119,7 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
     def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
         holder = asdict(catalog.get_named_member(members[member]))
         status = {
+            "until": format_last_day(fields.get("until_ms"), context.config.zone),
             "is_expired": now_ms > fields.get("until_ms", now_ms),
             "is_guide_unread": _is_guide_unread(tx, context, members[member], fields),
         }
@@ -186,7 +187,7 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_sche
         "category": [part.strip() for part in request.category.split(">") if part.strip()],
         "tag": request.tag.strip(),
         "skus": [sku.strip() for sku in request.skus if sku.strip()],
-        "until_ms": parse_last_day_ms(request.until, "until") if request.until else "",
+        "until_ms": parse_last_day_ms(request.until, context.config.zone, "until") if request.until else "",
         "guide": request.required_guide,
     }
     if request.required_guide and request.required_guide not in load_guides(tx, context, include_private=True):

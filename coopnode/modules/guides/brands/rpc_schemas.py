@@ -21,6 +21,8 @@ class BrandLicense(Struct):
     tag: str
     skus: list[str]
     until_ms: int | None
+    until: str
+    """The last valid day in this shop's time zone as YYYY-MM-DD, or empty."""
     is_expired: bool
     guide: str
     """The guide that the member must confirm having read, if any."""

@@ -19,6 +19,7 @@ from aiohttp import hdrs, web
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import use_zone
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import DeclaredOperation, ResultT, RpcRequest, get_operation_name, list_required_permissions
 from coopnode.common.schemas import Json
@@ -151,7 +152,8 @@ class AdminAuth:
                 return mark_no_store(see_other(ACCOUNT_PATH))
             if _is_sensitive(operation):
                 self.require_fresh(request)
-            response = await call()
+            with use_zone(self.node.context.config.zone):  # for the dates in forms
+                response = await call()
             if is_post:
                 await self.require_no_recovery_since(state.current.recovery_id)
             if response.status < 400:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from datetime import UTC, datetime
 from functools import partial
 from typing import TypeVar
 
@@ -20,8 +19,8 @@ from coopnode.common.errors import (
     parsing_input,
     truncate_input,
 )
-from coopnode.common.i18n import Message
-from coopnode.common.inputs import InputField, iter_input_fields, parse_last_day_ms, parse_percentage
+from coopnode.common.i18n import Message, get_zone
+from coopnode.common.inputs import InputField, format_last_day, iter_input_fields, parse_last_day_ms, parse_percentage
 
 StructT = TypeVar("StructT", bound=Struct)
 
@@ -136,7 +135,7 @@ def _parse_value(field: InputField, form: Mapping[str, str], text: str) -> int |
     if kind == "quantity":
         with parsing_input(name):
             return money.parse_typed_quantity(text)
-    return parse_last_day_ms(text, name) if kind == "date" else _parse_integer(name, text)
+    return parse_last_day_ms(text, get_zone(), name) if kind == "date" else _parse_integer(name, text)
 
 
 def _format_value(kind: str, value: int | str, currency: str) -> str:
@@ -148,7 +147,7 @@ def _format_value(kind: str, value: int | str, currency: str) -> str:
         return money.format_tax_rate(value)
     if kind == "quantity":
         return money.format_milli(value)
-    return f"{datetime.fromtimestamp(value // 1_000, UTC):%Y-%m-%d}" if kind == "date" else str(value)
+    return format_last_day(value, get_zone()) if kind == "date" else str(value)
 
 
 def _parse_integer(name: str, text: str) -> int:
