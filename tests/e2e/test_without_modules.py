@@ -129,6 +129,8 @@ async def test_module_from_the_guide(start_bare_shops: StartShops, browser: Brow
     shop.cli("coop", "create", "Valley")
 
     assert "Shown for 7 days." in shop.cli("notice", "add", "Closed on Monday")
+    shop.cli("notice", "add", "Gone")
+    assert "Example" in shop.cli("notice", "--help")
     assert "Gone" in shop.cli_json("notice", "add", "Gone", "--days", "0")["notices"]
     page = await browser.new_page()
     await log_in(page, shop)
