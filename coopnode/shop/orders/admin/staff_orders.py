@@ -79,7 +79,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
         draft = parse_form(CreateOrder, form, items=items, customer=_parse_customer(form, errors))
         if "preview" in form:
-            return await new_page.render(request, form, total=await admin.execute(request, PreviewOrder(draft)))
+            total = await admin.execute(request, PreviewOrder(draft))
+            return await new_page.render(request, form, total=total)
         order = await admin.execute(request, draft)
         return see_other(f"{PATH}/{order.id}", side="seller", done=_ORDER_CREATED)
 
