@@ -21,7 +21,7 @@ from msgspec.structs import asdict
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.i18n import Message, _
+from coopnode.common.i18n import Message
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -48,6 +48,7 @@ from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens,
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
+from coopnode.shop.orders.automatic_texts import ERASURE_REQUEST
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
@@ -454,11 +455,15 @@ def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -
 
 
 def is_refundable(tx: Transaction, context: NodeContext, orders: Sequence[OrderRow]) -> bool:
-    """Return whether this member holds money of a checkout's joint payment that no accepted order needs."""
+    """Return whether this member holds or expects money of a joint payment that no accepted order needs."""
     states = [order_operations.load_order(tx, row.thread_id) for row in orders]
     payment = next(filter(None, (find_joint_payment(tx, context, order) for order in states)), None)
     if payment is None:
         return False
+    accepted_minor = sum(order.total.total_minor for order in states if order.is_collected and order.number)
+    is_under_way = payment.reported_paid_minor > payment.paid_minor
+    if is_under_way and payment.reported_paid_minor - payment.refunded_minor > accepted_minor:
+        return True
     collected_minor = sum(order.collected_minor for order in states)
     return payment.balance_due_minor < 0 or payment.paid_minor - payment.refunded_minor > collected_minor
 
@@ -466,13 +471,12 @@ def is_refundable(tx: Transaction, context: NodeContext, orders: Sequence[OrderR
 def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     """Erase a guest's personal data from the orders of one checkout, and invalidate its access token.
 
-    Unaccepted orders are canceled; sellers of accepted ones are asked to erase theirs. Pending messages are still
+    Unaccepted orders are canceled; sellers of placed ones are asked to erase theirs. Pending messages are still
     delivered, without name and address.
     """
     tx = mailbox.tx
     if is_refundable(tx, mailbox.context, orders):
         raise InvalidInputError("Part of the payment would be due back. Delete this data after the refund or delivery.")
-    erasure_request = _("Please delete my name and address as soon as the law allows.")
     for row in orders:
         if row.side != GUEST_SIDE:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
@@ -482,9 +486,9 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
             email_status.report_to_seller(mailbox, row, is_emailed=False)
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-        elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELED):
+        if order_operations.load_order(tx, row.thread_id).placement is not None:
             order_operations.send_order_event(
-                mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
+                mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": ERASURE_REQUEST}
             )
         retention.forget_guest(tx, row)
     tx.table(NotificationTable).delete_orphaned_tokens()

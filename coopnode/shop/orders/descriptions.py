@@ -160,6 +160,7 @@ def get_next_action_label(kind: str) -> str:
         OrderEventKind.ACCEPT_AMENDMENT: _("Review change"),
         OrderEventKind.INVOICE: _("Create invoice"),
         OrderEventKind.CREDIT_NOTE: _("Create credit note"),
+        OrderEventKind.CORRECT_CUSTOMER: _("Delete customer data"),
     }
     return labels.get(OrderEventKind(kind), "") if kind else ""
 

@@ -143,7 +143,7 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     """Return the steps that an order has reached, in their order, and then those that remain."""
     times_ms = {event.action: event.sent_at_ms for event in order.history if event.rejection_reason is None}
     is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup" and not order.collector
-    is_finished = order.status in ("received", "completed")
+    is_finished = order.status in ("received", "completed") or order.display_status == "received"
     first_shipment_ms = next((event.sent_at_ms for event in order.history if event.action == "shipment"), None)
     shipped_label = _("Ready for pickup") if is_pickup else _("Shipped")
     if order.status == "accepted" and order.shipments:

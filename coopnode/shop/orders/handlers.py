@@ -44,7 +44,7 @@ from coopnode.shop.orders.loading import load_customer as load_customer
 from coopnode.shop.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.tables.offers import OfferTable
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import ERASE_ACTION, GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
 from coopnode.shop.payments import joint, write_offs
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.shipping import delivery_days
@@ -162,6 +162,8 @@ def get_display_status(order: OrderState) -> str:
         return "awaiting_payment"
     if order.status is OrderStatus.SHIPPED:
         statuses = {shipment.status for shipment in order.shipments if not shipment.received}
+        if not statuses and all(line.returned for line in order.lines if line.in_transit):
+            return OrderStatus.RECEIVED.value  # A receipt does not count what was returned before it.
         if statuses == {ShipmentStatus.DELIVERED} or (order.shipping_method or {})["kind"] == ShippingKind.NONE:
             return "delivered"
         if ShipmentStatus.READY in statuses:
@@ -179,10 +181,10 @@ def load_display_status(mailbox: MessageBox, thread_id: bytes, order: OrderState
     return get_display_status(order)
 
 
-def get_next_action(order: OrderState, side: OrderSide) -> str:
+def get_next_action(order: OrderState, side: OrderSide, customer: CustomerDetails) -> str:
     """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
     if side is OrderSide.SELLER:
-        return _get_next_seller_action(order)
+        return _get_next_seller_action(order) or (ERASE_ACTION if _is_erasure_due(order, customer) else "")
     if order.pending_amendment is not None:
         return OrderEventKind.ACCEPT_AMENDMENT
     if order.status is OrderStatus.QUOTED:
@@ -213,6 +215,16 @@ def _get_next_seller_action(order: OrderState) -> str:
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE
     return OrderEventKind.INVOICE if _is_unbilled(order) else ""
+
+
+def _is_erasure_due(order: OrderState, customer: CustomerDetails) -> bool:
+    """Return whether the buyer has asked to erase details that neither goods nor money still depend on."""
+    texts = (event.body.get("text") for event in order.history if event.side is OrderSide.BUYER)
+    if automatic_texts.ERASURE_REQUEST not in texts or customer == CustomerDetails():
+        return False
+    # A guest who has erased their order page cannot confirm receipt, so shipping ends the order.
+    is_unfulfilled = order.status is OrderStatus.ACCEPTED or get_display_status(order) in ("ready", "packed")
+    return not is_unfulfilled and payment_status.get_balance_minor(order) == 0
 
 
 def _is_unbilled(order: OrderState) -> bool:
@@ -278,7 +290,7 @@ def _index_order(
         ", ".join(titles)[:MAX_TITLE_CHARS],
         order.total.total_minor,
         order.currency,
-        get_next_action(order, side),
+        get_next_action(order, side, customer),
         tx.messages.get_first_activity_ms(thread_id) if previous is None else previous.created_at_ms,
         tx.messages.get_last_activity_ms(thread_id),
         checkout_id,

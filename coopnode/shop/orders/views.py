@@ -124,7 +124,7 @@ def build_order_view(
         member=counterparty.hex(),
         member_name=catalog.get_member_name(counterparty),
         for_guest=bool(request.get("guest")),
-        next_action=str(handlers.get_next_action(order, side)),
+        next_action=str(handlers.get_next_action(order, side, customer)),
         allowed_actions=_list_allowed_actions(order, side),
         currency=currency,
         needs_address=side is OrderSide.BUYER

@@ -50,7 +50,9 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     shipments: list[order_schemas.ShipmentSchema]
     invoices: list[rpc_schemas.InvoiceSummary]
     credit_notes: list[rpc_schemas.InvoiceSummary]
-    next_action: Annotated[str, describe_field("The order event that you are expected to send next, or empty.")]
+    next_action: Annotated[
+        str, describe_field("The order event expected from you, or empty. `correct_customer` asks for erasure.")
+    ]
     history: list[order_schemas.OrderEventSchema]
 
 

@@ -34,7 +34,7 @@ from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
 from coopnode.shop.orders import buyer_automation as order_buyer
 from coopnode.shop.orders import handlers as order_handlers
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CustomerDetails, SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.members import FakeClock, InMemoryCoop
@@ -210,7 +210,10 @@ class SimulatedMarket:
             return
         for side in (OrderSide.BUYER, OrderSide.SELLER):
             # An invoice moves no goods, and would delay the returns.
-            if (kind := order_handlers.get_next_action(order, side)) not in ("", OrderEventKind.INVOICE):
+            if (kind := order_handlers.get_next_action(order, side, CustomerDetails())) not in (
+                "",
+                OrderEventKind.INVOICE,
+            ):
                 self.send_event(number, side, OrderEventKind(kind), whole=True)
                 return
         if order.status is OrderStatus.RECEIVED:

@@ -22,14 +22,14 @@ from coopnode.shop.cart.checkout import list_checkout_orders
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
-from coopnode.shop.orders.rpc_schemas import BuyItems
+from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry
 from tests.modules.bills.billing_coop import COOP_IBAN
 from tests.modules.books.bookkeeping import set_time
-from tests.modules.joint_payments.collecting_coop import CollectingCoop
+from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart
 from tests.modules.stripe.card_shop import CardShop
 from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 from tests.support.admin_session import log_in_admin
@@ -93,6 +93,63 @@ def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoo
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert list_tasks(coop, "anna") == []
     assert (coop.list_statuses(cart), coop.get_debt("anna"), coop.get_debt("cara")) == (["paid"] * 2, 1_880, 1_190)
+
+
+def erase(coop: CollectingCoop, cart: JointCart) -> None:
+    coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
+
+
+def send_as_buyer(coop: CollectingCoop, cart: JointCart, thread_id: str, kind: OrderEventKind) -> None:
+    coop.env.post.execute(
+        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, cart.token, thread_id, kind, {})
+    )
+
+
+@pytest.mark.parametrize("is_canceled", [False, True])
+def test_erasure_waits_for_a_reported_transfer_that_would_be_due_back(coop: CollectingCoop, is_canceled: bool) -> None:
+    coop.env.net.offline.add("anna")
+    cart = coop.check_out(anna=1, cara=1)
+    send_as_buyer(coop, cart, coop.view_as_buyer(cart.token)[1].joint_payment.id, OrderEventKind.REPORT_PAYMENT)
+    with pytest.raises(InvalidInputError, match="would be due back"):
+        erase(coop, cart)
+    coop.switch_on("anna")
+    if is_canceled:
+        coop.env.send_event("anna", cart.orders["anna"], "cancel")
+        with pytest.raises(InvalidInputError, match="would be due back"):
+            erase(coop, cart)
+        coop.import_transfer(cart, 2_380)
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    erase(coop, cart)
+
+
+def test_erasure_becomes_each_sellers_task_once_goods_and_money_are_settled(coop: CollectingCoop) -> None:
+    def list_asked() -> list[str]:
+        sales = {name: coop.env.list_orders(name, status="all")["orders"][0] for name in cart.orders}
+        return sorted(name for name, sale in sales.items() if sale["next_action"] == "correct_customer")
+
+    cart = coop.check_out(anna=1, bert=1, cara=1)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.import_transfer(cart, 2_380)
+    erase(coop, cart)
+    assert list_asked() == ["anna"]
+    coop.env.send_event("bert", cart.orders["bert"], "shipment", status="shipped")
+    coop.env.send_event("cara", cart.orders["cara"], "cancel")
+    assert list_asked() == ["anna", "bert"]
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert list_asked() == ["anna", "bert", "cara"]
+    for name, thread_id in cart.orders.items():
+        coop.run(name, EraseCustomerData, order=thread_id)
+    coop.env.send_event("bert", cart.orders["bert"], "complete")
+    assert list_asked() == []
+
+
+def test_receipt_after_a_partial_return_shows_as_received(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=3, cara=1)
+    coop.import_transfer(cart, 4_760)
+    coop.env.send_event("anna", cart.orders["anna"], "shipment", status="shipped")
+    coop.env.send_event("anna", cart.orders["anna"], "receive_return", lines=[[0, 1]])
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.RECEIVE)
+    assert coop.view_as_buyer(cart.token)[0].display_status == "received"
 
 
 def test_buyer_who_also_pays_the_seller_gets_it_back_from_the_collector(coop: CollectingCoop) -> None:

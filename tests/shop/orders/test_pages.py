@@ -296,6 +296,12 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
     detail = await shop.perform(rpc(GetOrder), order=order["id"])
     assert detail["history"][-1]["text"] == "Please delete my name and address as soon as the law allows."
     assert detail["customer"]["name"] == "Gil Guest", "the seller keeps its own record"
+    await seller_action(shop, "cancel")
+    admin = await log_in_admin(shop)
+    assert "Delete customer data" in parse_page(await admin.get("/admin")).text
+    assert "asks you to delete" in parse_page(await admin.get(f"/admin/orders/{order['id']}")).text
+    await admin.post_form(f"/admin/orders/{order['id']}/erase")
+    assert "Delete customer data" not in parse_page(await admin.get("/admin")).text
 
 
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:

@@ -18,6 +18,9 @@ from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import SEARCH_CONDITION, to_placeholders, to_search_pattern
 
+ERASE_ACTION = "correct_customer"
+"""The next action of a sale whose customer data is to be erased. Release 0.3 can only list kinds of order events."""
+
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
@@ -399,7 +402,8 @@ class OrderTable(FeatureTable):
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
         self._execute("UPDATE sale_index SET place = '' WHERE thread = ?", (thread_id,))
         for row in self._select_where("thread = ?", thread_id):
-            self.save(replace(row, customer="", contact="", search_terms=""))
+            next_action = "" if row.next_action == ERASE_ACTION else row.next_action
+            self.save(replace(row, customer="", contact="", search_terms="", next_action=next_action))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
