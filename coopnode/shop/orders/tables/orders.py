@@ -15,6 +15,7 @@ from msgspec import Struct
 from msgspec.structs import asdict, astuple, replace
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.query_cache import CACHED_SELECT
 from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import SEARCH_CONDITION, to_placeholders, to_search_pattern
 
@@ -579,9 +580,9 @@ class OrderTable(FeatureTable):
         """Return the price limit that the buyer set for an order, or None."""
         return self._get(
             PriceLimitRow,
-            "SELECT thread, cart_id, max_total_minor, currency, shipping_method, private, collector_id, payment_method,"
-            " min_payment_days, coalesce(seen_lines, '') FROM price_limits LEFT JOIN seen_goods USING (thread)"
-            " WHERE thread = ?",
+            f"{CACHED_SELECT} thread, cart_id, max_total_minor, currency, shipping_method, private, collector_id,"
+            " payment_method, min_payment_days, coalesce(seen_lines, '')"
+            " FROM price_limits LEFT JOIN seen_goods USING (thread) WHERE thread = ?",
             (thread_id,),
         )
 
