@@ -152,7 +152,8 @@ class FileReading:
             if isinstance(row, models.ImportedListing):
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
-                self._check_unit(row)
+                if "unit" in row.listing:
+                    self._check_unit(row)
                 if "attributes" in row.listing:
                     self._check_barcode(row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
