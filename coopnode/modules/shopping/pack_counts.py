@@ -18,6 +18,7 @@ from msgspec import Struct, structs
 from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
+from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.parser.quantities import parse_numeral
 from coopnode.modules.shopping.planner.problem import SupplyPriceTier
 from coopnode.modules.shopping.product_text import analyze_text
@@ -47,6 +48,7 @@ _LAST_REMARK = re.compile(r"\(\d{2,4}\)$|[,(][^,(]*(?<!\d )\b([^\W\d]+)\)?$")
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
+_DOZEN = "DZN"
 _PAIR = "PR"
 _SHEET = "XST"
 _MIN_SUFFIX_CHARS = 3
@@ -307,7 +309,17 @@ def count_pieces(listing: ListingView, required: RequiredAmount) -> int:
         # Two notebooks of 80 sheets are two items, as are two boxes of 20 tea bags.
         if named_unit.unit.code == required.unit or (named_unit.unit.is_package and int(number) <= required.amount):
             return int(number)
-    return 1
+    return _count_dozens(listing["title"])
+
+
+def _count_dozens(title: str) -> int:
+    """Return the pieces that a title's last remark states in dozens, as in "Eggs, half dozen", or else 1."""
+    remark = re.split(r", |\(", title.removesuffix(")"))[-1]
+    named_unit = units.find_unit(_normalize_title(remark).rpartition(" ")[2])
+    if named_unit is None or named_unit.unit.code != _DOZEN:
+        return 1
+    line = parse_line(f"{remark} eggs")  # The parser needs a product after the quantity.
+    return max(line.quantity.milli // 1_000, 1) if line and line.quantity else 1
 
 
 @lru_cache(maxsize=4_096)
