@@ -179,8 +179,10 @@ def test_hosted_seller_exports_shop_without_help_from_host(
             "the seller to resume on their own node",
         )
         assert self_hosted.rpc("status")["member"] == tenant["member"]
-        assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["listings"]] == ["P1", "P2"], (
-            "changes after the export must be recovered"
+        # A node is ready to sell before it has met a member.
+        wait_until(
+            lambda: [listing["sku"] for listing in self_hosted.rpc("stock.list")["listings"]] == ["P1", "P2"],
+            "the changes after the export to be recovered",
         )
         self_hosted.cli("stock", "add", "P3", "Red jug")
         wait_until(lambda: len(search_listings(other, "jug")) == 3, "the other member to receive the third jug")
