@@ -86,6 +86,14 @@ def test_correction_changes_the_result(tmp_path: Path, text: str, form: dict[str
     assert list_offers(upload(tmp_path, text.encode()).correct(form)) == offers
 
 
+def test_order_form_that_names_each_product_once_takes_two_steps(tmp_path: Path) -> None:
+    grid = upload(tmp_path, b"Produits;Contenants;Prix TTC\nVin;Bouteille;8,00\n;Carton;45,00\nHuile;Bidon;14,00")
+    grid.correct({"step": "fill", "column": "0"})
+    view = grid.correct({"step": "join", "column": "0", "other-1": "1"})
+    offers = [offer.partition(" EUR")[0] for offer in list_offers(view)]
+    assert offers == ["Vin, Bouteille 8.00", "Vin, Carton 45.00", "Huile, Bidon 14.00"]
+
+
 def test_sheet_can_be_chosen(tmp_path: Path) -> None:
     path = write_ods(tmp_path / "list.ods", [("sku", "title"), ("A", "Tea")], Jams=[("Name", "Price"), ("Plum", 3)])
     assert list_offers(upload(tmp_path, path.read_bytes()).correct({"sheet": "Jams"})) == ["Plum 3.00 EUR"]
