@@ -514,7 +514,7 @@ def _build_share_quote(
         "until_ms": context.env.now_ms() + SHARE_QUOTE_TTL_MS,
         "fee_bp": scheduled_effects.get_fee_bp(state, context.env.now_ms()),
         "block": state.slot,
-        **({"on_statement": True} if statements.is_central_billing_enabled(state.policy) else {}),
+        **statements.build_quote_fields(state.policy),
     }
 
 

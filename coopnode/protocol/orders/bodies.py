@@ -237,6 +237,7 @@ class QuoteBody(TypedDict, total=False):
     legal: Rows
     offer: bytes
     on_statement: bool
+    binding_receipt: bool
     payment_methods: list[QuotedPayment]
     payment_reference: str
     reserved_until_ms: int

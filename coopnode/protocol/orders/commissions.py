@@ -87,7 +87,7 @@ def calculate_due_commission_minor(order: OrderState) -> int:
     commission_minor = calculate_commission_minor(order)
     total_minor = order.total.total_minor
     is_delivered = order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED)
-    if order.is_centrally_billed and is_delivered and not order.dispute:
+    if order.is_centrally_billed and is_delivered and not order.is_billing_suspended:
         return commission_minor
     paid_minor = min(order.paid_minor - order.refunded_minor, total_minor)
     return commission_minor * paid_minor // total_minor if paid_minor > 0 else 0

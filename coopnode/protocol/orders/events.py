@@ -395,6 +395,7 @@ EVENT_SCHEMAS: dict[
                 validation.tuple_of(("sku", _SKU), ("reason", _SHORT_TEXT)), 1, MAX_ORDER_LINES
             ),
             "on_statement": validation.boolean,  # members settle through the monthly statement
+            "binding_receipt": validation.boolean,  # a dispute does not take received goods off the statement
             "block": validation.integer(0, 2**48),
             "payment_methods": validation.array(PAYMENT_METHOD, 1, MAX_PAYMENT_METHODS),
             "emails_payment_details": validation.boolean,

@@ -284,6 +284,18 @@ class OrderState:
         return is_between_members and self.quote is not None and bool(self.quote.get("on_statement"))
 
     @property
+    def is_billing_suspended(self) -> bool:
+        """Whether a dispute keeps the order off the monthly statement (protocol/spec/treasury.md, section 6).
+
+        Delivery is only the seller's claim until the buyer confirms it. After that, a complaint about one item must
+        not take back the price of all.
+        """
+        if not self.dispute:
+            return False
+        is_received = not any(line.unfulfilled or line.in_transit for line in self.lines)
+        return not (is_received and self.quote is not None and self.quote.get("binding_receipt"))
+
+    @property
     def is_collected(self) -> bool:
         """Whether both sides have agreed that a guest pays their site instead of the seller."""
         is_licensed = (self.payment_method or {}).get("collected", False)

@@ -217,9 +217,8 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     quoted_ms = checkpoint.quoted_ms
     net_minor = order.total.goods_net_minor
     quoted_bp = (order.quote or {}).get("fee_bp", 0)
-    # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
-    is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
-    # So are payments. A seller could otherwise credit any amount in one month, and charge it in another.
+    is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.is_billing_suspended
+    # Payments are the seller's claim. Without a limit, they could credit any amount now and charge it next month.
     lowest_minor = order.total.total_minor - checkpoint.highest_total_minor
     billed_minor = max(order.balance_due_minor, lowest_minor) if is_billed else 0
     if _is_collected_by_other(order):

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.orders.bodies import QuoteBody
 from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.journal import FEE_KINDS, PASS_THROUGH_KINDS, JournalEntryKind
 
@@ -117,6 +118,16 @@ class StatementRun:
 def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
     """Return whether new orders between members are paid through the co-op's monthly billing statements."""
     return parameters.get_choice_parameter(policy, CENTRAL_BILLING_PARAMETER) == "yes"
+
+
+def build_quote_fields(policy: Mapping[str, PolicyValue]) -> QuoteBody:
+    """Return the fields of a quote to another member that say how the order is billed."""
+    if not is_central_billing_enabled(policy):
+        return {}
+    # Under the first rules the buyer may run release 0.3, which would derive other amounts.
+    if parameters.get_int_parameter(policy, parameters.RULES_VERSION) == 1:
+        return {"on_statement": True}
+    return {"on_statement": True, "binding_receipt": True}
 
 
 def sum_trade(lines: Iterable[StatementLine]) -> Counter[tuple[bytes, int, str]]:

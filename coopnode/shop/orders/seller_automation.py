@@ -260,11 +260,11 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     )
     body |= _apply_discount_code(tx, terms, order, draft) | (extra_fields or {})
     body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
-    if statements.is_central_billing_enabled(state.policy):
-        if not is_guest_party(order.buyer):
-            body["on_statement"] = True
-        if draft.commission is not None:  # commissions are between members, even if the buyer is a guest
-            body["commission"] = {**draft.commission, "on_statement": True}
+    if not is_guest_party(order.buyer):
+        body |= statements.build_quote_fields(state.policy)
+    # Commissions are between members, even if the buyer is a guest.
+    if draft.commission is not None and statements.is_central_billing_enabled(state.policy):
+        body["commission"] = {**draft.commission, "on_statement": True}
     if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
         body["tax_country"] = tax_country
     body |= offers.build_date_fields(offer, draft) or delivery_days.build_quote_fields(

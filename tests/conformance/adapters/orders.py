@@ -13,6 +13,7 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.group_buys import GroupBuyProduct, ProductCost, add_final_weight, divide_product
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
+from coopnode.protocol.treasury.sales import derive_order_sales
 from tests.conformance.adapters.base import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
 LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "returning", "returned", "invoiced")
@@ -90,6 +91,12 @@ def op_order(inputs: VectorInput) -> VectorOutput:
     if last.reason is not None:
         raise ProtocolError(last.reason, last.detail)
     return {**order_to_json(order), "history": [entry.reason and entry.reason.value for entry in order.history]}
+
+
+def op_order_billing(inputs: VectorInput) -> VectorOutput:
+    thread = [messages.decode_direct_message(unhex(item)) for item in inputs["letters"]]
+    sales = derive_order_sales(thread[0].thread_id, order_reducer.reduce_order(thread), lambda _: 0, now_ms=0)
+    return {"billed": sum(sale.statement_minor for sale in sales)}
 
 
 def order_to_json(order: OrderState) -> VectorOutput:

@@ -222,6 +222,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "reserved_until_ms": MS,
             "unavailable": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
             "on_statement": boolean,
+            "binding_receipt": boolean,
             "block": integer(0, 2**48),
             "payment_methods": array_of(1, 16, PAYMENT_METHOD),
             "discount_code": SHORT_TEXT,
@@ -970,6 +971,21 @@ def op_order(inputs: VectorInput) -> VectorOutput:
     if reasons[-1] is not None:
         raise RejectionError(reasons[-1])
     return {**order_to_json(order), "history": reasons}
+
+
+def op_order_billing(inputs: VectorInput) -> VectorOutput:
+    messages = [parse_message(unhex(item)) for item in inputs["letters"]]
+    history = [reduce_order(messages[: count + 1])[0] for count in range(len(messages))]
+    order = history[-1]
+    is_delivered = any(state["status"] in ("received", "completed") for state in history)
+    is_received = all(
+        max(item["received"], item["returned"]) == item["accepted"] - item["canceled"] for item in order["lines"]
+    )
+    is_suspended = order["dispute"] and not (order["quote"].get("binding_receipt") and is_received)
+    if not order["quote"].get("on_statement") or not is_delivered or is_suspended:
+        return {"billed": 0}
+    totals = [grand_total(order_totals(state)) for state in history if "number" in state]
+    return {"billed": totals[-1] - min(order["paid"] - order["refunded"], max(totals))}
 
 
 # Allocation

@@ -500,7 +500,45 @@ def build_order_vectors() -> list[Vector]:
     ):
         weights = {"ordered": 8, "delivered_milli": milli, "requested_milli": [0, 500, 7_500], "tolerance_bp": 1_000}
         vectors.append(make_vector(name, description, "group_buy_weights", "ok", **weights))
-    return vectors + build_price_list_vectors()
+    return vectors + build_price_list_vectors() + build_billing_vectors()
+
+
+def build_billing_vectors() -> list[Vector]:
+    def ship(**quote_fields: bool) -> OrderThread:
+        thread = make_quoted(**quote_fields)
+        thread = thread.from_buyer("place_order", quote=thread.last_id, shipping_method=0, total_minor=TOTAL)
+        thread = thread.from_seller("accept", number="2027-00001")
+        return thread.from_seller("shipment", shipment=1, status="shipped", shipped_ms=NOW_MS)
+
+    def dispute(thread: OrderThread) -> OrderThread:
+        return thread.from_buyer("dispute", text="A bag is torn")
+
+    shipped = ship(on_statement=True, binding_receipt=True)
+    received = shipped.from_buyer("receive")
+    partly_received = shipped.from_buyer("receive", lines=[[0, 1]]).from_seller("complete")
+    overpaid = received.from_seller("confirm_payment", amount_minor=3 * TOTAL)
+    cases = [
+        ("shipped order", "it is not billed yet", shipped),
+        ("received order", "its total is billed", received),
+        ("dispute after a binding receipt", "the order stays billed", dispute(received)),
+        (
+            "dispute after another receipt",
+            "billing is suspended",
+            dispute(ship(on_statement=True).from_buyer("receive")),
+        ),
+        ("dispute after a partial receipt", "billing is suspended", dispute(partly_received)),
+        ("closed dispute", "billing resumes", dispute(partly_received).from_buyer("close_dispute")),
+        ("overpaid order", "the excess is not credited", overpaid),
+        (
+            "overpaid order with a return",
+            "the return is credited",
+            overpaid.from_seller("receive_return", lines=[[0, 1]]),
+        ),
+    ]
+    return [
+        make_vector(f"billing: {name}", description, "order_billing", letters=[data.hex() for data in thread.messages])
+        for name, description, thread in cases
+    ]
 
 
 def build_price_list_vectors() -> list[Vector]:

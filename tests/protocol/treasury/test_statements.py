@@ -172,3 +172,9 @@ def test_collected_money_is_no_sale_as_far_as_both_report_it() -> None:
         ledgers[BERT][key] = sales_reports.parse_account_entry(entry.to_value() | changes)
         (line,) = run_billing(ledgers).lines
         assert (line.sold.net_minor, line.collected.net_minor) == expected
+
+
+def test_receipt_binds_only_once_all_members_have_upgraded() -> None:
+    assert statements.build_quote_fields({"rules_version": 2}) == {}
+    assert statements.build_quote_fields({"central_billing": "yes"}) == {"on_statement": True}
+    assert statements.build_quote_fields({"central_billing": "yes", "rules_version": 2})["binding_receipt"]

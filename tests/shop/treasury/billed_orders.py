@@ -15,14 +15,19 @@ from tests.support.rpc import rpc
 MONTH = "2027-01"
 
 
-def complete_order(transport: FakeTransport, seller: str, buyer: str, quantity: int) -> str:
-    """Run an order for flour from request to receipt."""
+def complete_order(
+    transport: FakeTransport, seller: str, buyer: str, quantity: int, *, is_confirmed: bool = True
+) -> str:
+    """Run an order for flour from request to the buyer's receipt, or else until the seller completes it."""
     member = transport.net[seller].member_id.hex()
     order = transport.execute(
         buyer, rpc(BuyItems), member=member, items=[["flour", quantity]], price_limit=PRICE_LIMIT
     )["id"]
     transport.execute(seller, rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
-    transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
+    if is_confirmed:
+        transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
+    else:
+        transport.execute(seller, rpc(SubmitOrderAction), order=order, side="seller", action="complete")
     return str(order)
 
 

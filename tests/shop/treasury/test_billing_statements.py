@@ -129,11 +129,18 @@ def test_treasurer_settles_statements_without_counting_them_as_income(transport:
     assert (journal.count("  Assets:Treasury"), "Assets:Treasury  -21.00 EUR" in journal) == (2, True)
 
 
+def test_complaint_about_received_goods_leaves_them_billed(transport: FakeTransport) -> None:
+    order = complete_order(transport, "anna", "bert", 2)
+    transport.execute("bert", rpc(SubmitOrderAction), order=order, action="dispute", data={"text": "One bag is torn"})
+    publish_all_accounts(transport)
+    assert get_balances(transport, "cara", "outstanding") == {"anna": 2_100, "bert": -2_140}
+
+
 @pytest.mark.parametrize(("days", "month"), [(31, "2027-02"), (396, "2028-02")])
 def test_credit_for_an_unpaid_order_never_costs_its_seller(transport: FakeTransport, days: int, month: str) -> None:
     net = transport.net
     set_policy(net, "fee_bp", 0)
-    unpaid = complete_order(transport, "anna", "bert", 2)
+    unpaid = complete_order(transport, "anna", "bert", 2, is_confirmed=False)
     publish_all_accounts(transport)
     pass_days(transport, days)
     transport.execute("bert", rpc(SubmitOrderAction), order=unpaid, action="dispute", data={"text": "Torn"})
