@@ -36,6 +36,8 @@ from coopnode.protocol.orders.trade_accounts import (
     TradeMessageType,
     sign_company_message,
 )
+from coopnode.shop.orders.loading import parse_customer_details
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.taxes.models import TaxExemption
 
@@ -103,6 +105,8 @@ def send_terms(mailbox: MessageBox, account: TradeAccountRow, exemptions: Sequen
         if value := getattr(account, name):
             body[name] = value if isinstance(value, str) else True
     private: dict[str, object] = {"text": account.note} if account.note else {}
+    if account.is_opened_by_seller:
+        private |= load_details(account)
     if exemptions is None:
         exemptions = load_exemptions(mailbox.tx, account)
     if exemptions and account.status != AccountStatus.DECLINED:
@@ -133,6 +137,11 @@ def load_details(account: TradeAccountRow) -> dict[str, Any]:
     """Return the valid fields of the application's private part."""
     details: dict[str, Any] = json.loads(account.details)
     return details
+
+
+def load_customer_details(account: TradeAccountRow) -> CustomerDetails:
+    """Return the details that an order for this customer starts with."""
+    return parse_customer_details(load_details(account))
 
 
 def load_exemptions(tx: Transaction, account: TradeAccountRow) -> tuple[TaxExemption, ...]:

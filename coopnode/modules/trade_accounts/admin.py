@@ -15,8 +15,9 @@ from coopnode.modules.trade_accounts.operations import DEFAULT_PAYMENT_DAYS
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
+from coopnode.shop.orders.admin.staff_orders import parse_customer, to_form_values
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import parse_form, read_integer
+from coopnode.shop.site.admin.forms import FormErrors, parse_form, read_integer
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import SAVED, flash
 from coopnode.shop.site.redirects import see_other
@@ -24,7 +25,6 @@ from coopnode.shop.site.redirects import see_other
 PATH = "/admin/customers"
 SUPPLIERS_PATH = "/admin/suppliers"
 PAGE_SIZE = 50
-_TERMS_SAVED = flash("terms_saved", "Saved. The customer has been notified.")
 _MONTHLY_INVOICE_ISSUED = flash("monthly_invoice_issued", "The monthly invoice has been issued and sent.")
 
 
@@ -65,7 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_customers, schemas.ListCustomers)
     page = AdminPage(admin, customer_path, "admin/customer.html", load, inputs=schemas.SetCustomerTerms)
     yield page.route(schemas.GetCustomer)
-    yield page.action("", schemas.SetCustomerTerms, _TERMS_SAVED, _parse_terms)
+    yield page.action("", schemas.SetCustomerTerms, SAVED, _parse_terms)
     yield page.action("/exempt", schemas.AddTaxExemption, SAVED)
     yield page.button("/remove-exemption", schemas.RemoveTaxExemption, SAVED)
     yield page.action("/move", schemas.DecideCustomerMove, SAVED, _parse_move, refill=False)
@@ -73,7 +73,29 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         "/credit", schemas.AddPrepaidCredit, flash("credit_recorded", "Prepaid credit updated."), _parse_credit
     )
     yield page.form("/invoice", issue_invoice, schemas.IssueMonthlyInvoice)
+    yield from _create_details_routes(admin, f"{PATH}/new")
+    yield from _create_details_routes(admin, f"{customer_path}/details")
     yield from _create_supplier_routes(admin)
+
+
+def _create_details_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]:
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the form for the details of a new customer, or of one that the seller has added."""
+        customer_id = request.match_info.get("customer")
+        customer = await admin.execute(request, schemas.GetCustomer(customer_id)) if customer_id else None
+        saved = to_form_values(customer.entered_details) if customer and customer.entered_details else {}
+        return {"customer": customer, "form": form or saved}
+
+    async def save(request: web.Request, form: Form) -> web.StreamResponse:
+        """Save a customer's details, and go on to their terms."""
+        details = parse_customer(form, FormErrors())
+        details.vat_id = form.get("vat_id", "").strip()
+        view = await admin.execute(request, schemas.SaveCustomer(details, request.match_info.get("customer", "")))
+        return see_other(f"{PATH}/{view.customer}", done=SAVED)
+
+    page = AdminPage(admin, path, "admin/customer_details.html", load)
+    yield page.route(schemas.SaveCustomer)
+    yield page.form("", save, schemas.SaveCustomer)
 
 
 def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -12,6 +12,7 @@ from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, F, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.shop.orders.addresses import format_address_line
+from coopnode.shop.orders.cli.order import customer_options, parse_customer_options
 
 _note_option = click.option("--note", default="", help="A message to the customer.")
 _date_option = click.option("--date", default="", metavar="YYYY-MM-DD", help="When the money moved. Default: today.")
@@ -48,6 +49,17 @@ def _terms_options(function: F) -> F:
     for option in reversed(options):
         function = option(function)
     return function
+
+
+@add_command(customer, "add", '--name "Corner Cafe" --address "Lake Street 11" --postcode 79100 --city Freiburg')
+@customer_options
+@click.option("--vat-id", default="", help="The customer's VAT ID.")
+@click.option("--replace", default="", metavar="CUSTOMER", help="Replace the details of a customer that you added.")
+def add_customer(state: CliContext, /, vat_id: str, replace: str, **options: str) -> None:
+    """Open an account for a business that orders by phone or at the counter."""
+    details = parse_customer_options(options)
+    details.vat_id = vat_id
+    _print_customer(state.execute(schemas.SaveCustomer(details, replace)))
 
 
 @add_command(customer, "approve", '"Corner Cafe" --credit-limit 2000 --days 14 --monthly')

@@ -18,6 +18,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import trade_accounts
+from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
 from coopnode.shop.buyers.guests import blocklist
 
@@ -152,12 +153,16 @@ def _apply_terms(
         return
     _supersede(mailbox.tx, account.terms_thread)
     is_reopened = body["status"] == AccountStatus.DECLINED and account.application_revision > body["application"]
+    private = accounts.load_private_part(mailbox.tx, message)
+    if account.seller == mailbox.context.member_id and "name" in private:  # an account without an application
+        details = omit_fields(private, "exemptions", "text")
+        account = account._replace(name=details["name"], details=json.dumps(details, ensure_ascii=False))
     terms = {
         "status": AccountStatus.PENDING.value if is_reopened else body["status"],
         **{name: body[name] for name in ("currency", "credit_limit_minor", "payment_days")},
         **{name: body.get(name, "") for name in ("exemption_reason", "price_list")},
         **{name: int(body.get(name, False)) for name in ("monthly_invoice", "vat_id_verified")},
-        "note": accounts.load_private_part(mailbox.tx, message).get("text", ""),
+        "note": private.get("text", ""),
     }
     has_changed = account._replace(**terms) != account
     account = account._replace(

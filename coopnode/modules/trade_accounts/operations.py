@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -24,7 +25,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
-from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
+from coopnode.protocol.orders.trade_accounts import COMPANY_KEY_BYTES, PRIVATE_FIELDS, AccountStatus, TradeMessageType
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import customers as order_customers
@@ -47,7 +48,7 @@ def list_customers(tx: Transaction, context: NodeContext, request: schemas.ListC
         raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=choices)
     rows = tx.table(TradeAccountTable).list_by_seller(context.member_id)
     # A company that announced a move without having an account is declined automatically, and has no name.
-    named = (row for row in rows if row.application_revision or row.status != AccountStatus.DECLINED)
+    named = (row for row in rows if row.application_revision or row.name or row.status != AccountStatus.DECLINED)
     listed = views.build_account_list(tx, context, named)
     matches = [view for view in listed.accounts if request.query.strip().casefold() in view.name.casefold()]
     if request.status == OVERDUE:
@@ -58,6 +59,34 @@ def list_customers(tx: Transaction, context: NodeContext, request: schemas.ListC
 def get_customer(tx: Transaction, context: NodeContext, request: schemas.GetCustomer) -> schemas.CustomerView:
     """Return a customer in full."""
     return views.build_customer_view(tx, context, find_customer(tx, context, request.customer))
+
+
+def save_customer(tx: Transaction, context: NodeContext, request: schemas.SaveCustomer) -> schemas.CustomerView:
+    """Open an account without an application, or replace its details. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    account = find_customer(tx, context, request.customer) if request.customer else _start_company_account(context)
+    if request.customer and not account.is_opened_by_seller:
+        raise InvalidInputError("This customer has stated their details themselves, so you cannot change them.")
+    entered = order_customers.default_to_own_country(tx, context, request.details)
+    details = order_customers.prepare_customer(mailbox, entered, is_guest=True)
+    details.name = " ".join(details.name.split())
+    details.billing_address = details.billing_address or details.shipping_address
+    others = (row for row in tx.table(TradeAccountTable).list_by_seller(context.member_id) if row != account)
+    if not details.name or details.name.casefold() in {row.name.casefold() for row in others if row.terms_revision}:
+        raise InvalidInputError("Enter a name that no other customer has.").for_field("name")
+    accounts.send_terms(mailbox, account._replace(name=details.name, details=json.dumps(msgspec.to_builtins(details))))
+    return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
+
+
+def _start_company_account(context: NodeContext) -> TradeAccountRow:
+    return TradeAccountRow(
+        seller=context.member_id,
+        customer_id=context.env.random_bytes(COMPANY_KEY_BYTES),
+        home=context.member_id,
+        status=AccountStatus.APPROVED,
+        currency=context.config.currency,
+        payment_days=DEFAULT_PAYMENT_DAYS,
+    )
 
 
 def set_terms(tx: Transaction, context: NodeContext, request: schemas.SetCustomerTerms) -> schemas.CustomerView:
@@ -278,6 +307,7 @@ def _check_text(text: str) -> str:
 OPERATIONS = (
     query(schemas.ListCustomers, list_customers),
     query(schemas.GetCustomer, get_customer),
+    mutation(schemas.SaveCustomer, save_customer),
     mutation(schemas.SetCustomerTerms, set_terms),
     mutation(schemas.AddTaxExemption, add_exemption),
     mutation(schemas.RemoveTaxExemption, remove_exemption),

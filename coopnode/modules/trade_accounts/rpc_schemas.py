@@ -11,6 +11,7 @@ from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 
 
@@ -103,6 +104,8 @@ class CustomerView(TradeAccountView, kw_only=True):
     orders: list[AccountOrder]
     exemptions: list[ExemptionView]
     credits: list[CreditEntry]
+    entered_details: CustomerDetails | None
+    """What the seller has entered and can change. None for a customer who has applied, or a member."""
 
 
 class TradeAccountList(Struct):
@@ -132,6 +135,15 @@ class GetCustomer(RpcRequest[CustomerView], tag="customer.show"):
 
     permission = Permission.INVOICES_READ
     customer: str
+
+
+class SaveCustomer(RpcRequest[CustomerView], tag="customer.save"):
+    """Open an account, without credit, for a business that orders by phone or at the counter."""
+
+    permission = Permission.INVOICES_WRITE
+    details: CustomerDetails
+    customer: str = ""
+    """An account that was opened this way, to replace its details instead."""
 
 
 class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):

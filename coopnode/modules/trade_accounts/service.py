@@ -11,7 +11,7 @@ from coopnode.common.money import format_amount
 from coopnode.modules.trade_accounts import accounts, balances, views
 from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContract, list_customer_lists
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
@@ -19,13 +19,24 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.shop.orders import customer_accounts
-from coopnode.shop.orders.customer_accounts import CustomerAccounts, CustomerContract, CustomerTerms, PrepaidEntry
+from coopnode.shop.orders.customer_accounts import (
+    CompanyCustomer,
+    CustomerAccounts,
+    CustomerContract,
+    CustomerTerms,
+    PrepaidEntry,
+)
 
 
 @customer_accounts.open_customer_accounts.implement
 def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
     """Return this node's trade accounts."""
     return _TradeAccounts(tx)
+
+
+def _takes_staff_orders(account: TradeAccountRow) -> bool:
+    # A member's purchase must reach their own books and the co-op's statement.
+    return account.is_company and account.status in (AccountStatus.APPROVED, AccountStatus.SUSPENDED)
 
 
 class _TradeAccounts(CustomerAccounts):
@@ -48,6 +59,20 @@ class _TradeAccounts(CustomerAccounts):
             exemptions=accounts.load_exemptions(self._tx, account),
             verified_vat_id=accounts.load_details(account).get("vat_id") if account.vat_id_verified else None,
         )
+
+    def list_companies(self, context: NodeContext) -> list[CompanyCustomer]:
+        rows = filter(_takes_staff_orders, self._table.list_by_seller(context.member_id))
+        return [CompanyCustomer(row.customer_id, accounts.load_customer_details(row)) for row in rows]
+
+    def find_company(self, context: NodeContext, name: str) -> CompanyCustomer:
+        from coopnode.modules.trade_accounts import operations
+
+        account = operations.find_customer(self._tx, context, name)
+        if not _takes_staff_orders(account):
+            raise InvalidInputError(
+                "Choose a company whose account you have approved. Members order on their own site."
+            )
+        return CompanyCustomer(account.customer_id, accounts.load_customer_details(account))
 
     def list_contracts(
         self, context: NodeContext, customer_id: bytes, site: bytes = b""

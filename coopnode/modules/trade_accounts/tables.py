@@ -38,7 +38,7 @@ class TradeAccountRow(NamedTuple):
     note: str = ""
     """The seller's message with the latest decision."""
     details: str = "{}"
-    """The application's private part, as JSON."""
+    """The application's private part, or what the seller has entered instead, as JSON."""
     statement: str = "{}"
     """The seller's latest balances and open invoices, as JSON."""
     sequence: int = 0
@@ -63,6 +63,11 @@ class TradeAccountRow(NamedTuple):
     def is_company(self) -> bool:
         """Whether the customer is a company account, and not a member."""
         return len(self.customer_id) != _MEMBER_ID_BYTES
+
+    @property
+    def is_opened_by_seller(self) -> bool:
+        """Whether the seller has entered the company's details. Nobody has its key, so only staff order for it."""
+        return self.is_company and bool(self.name) and not self.application_revision
 
     @property
     def party(self) -> bytes:

@@ -109,6 +109,7 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
         **{name: details.get(name, "") for name in ("phone", "vat_id")},
         address=PostalAddress(**address) if address else None,
         application_text=details.get("text", ""),
+        entered_details=accounts.load_customer_details(account) if account.is_opened_by_seller else None,
         orders=orders,
         exemptions=[
             ExemptionView(

@@ -350,6 +350,7 @@ EVENT_SCHEMAS: dict[
             "emails_buyer": validation.boolean,  # the guest's site emails them the seller's events
             "entered_by_seller": validation.boolean,  # a phone or counter order; counts only from the seller's own node
             "exemption": _EXEMPTION,  # counts only if `entered_by_seller` does
+            "trade_account": validation.binary(32),  # a company's key; likewise
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
             "joint_payment": _JOINT_PAYMENT,  # asks for a license to collect the payment

@@ -47,7 +47,7 @@ def can_withdraw(order: OrderState) -> bool:
     """Return whether anything is left to withdraw from. Only consumers can, not members or companies."""
     return (
         is_guest_party(order.buyer)
-        and "company" not in (order.request or {})
+        and {"company", "trade_account"}.isdisjoint(order.request or {})
         and OrderEventKind.WITHDRAW in transitions.get_allowed_events(OrderSide.BUYER, order.status)
         and (not order.number or any(map(get_open_quantity, order.lines)))
     )

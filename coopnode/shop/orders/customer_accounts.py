@@ -21,6 +21,8 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders import loading
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.taxes.models import TaxExemption
 
 AGREED_PRICE = "agreed_price_minor"
@@ -42,6 +44,13 @@ class CustomerTerms(Struct, frozen=True):
     """Why the customer pays no tax; empty if they do."""
     verified_vat_id: str | None
     exemptions: tuple[TaxExemption, ...] = ()
+
+
+class CompanyCustomer(Struct, frozen=True):
+    """A company for which the seller's staff can enter orders."""
+
+    customer_id: bytes
+    details: CustomerDetails
 
 
 class PrepaidEntry(Struct, frozen=True):
@@ -81,6 +90,14 @@ class CustomerAccounts:
     def find_terms(self, seller: bytes, customer_id: bytes) -> CustomerTerms | None:
         """Return a customer's terms with a seller, if any are agreed."""
         return None
+
+    def list_companies(self, context: NodeContext) -> list[CompanyCustomer]:
+        """Return the companies that have an approved or suspended account with this member."""
+        return []
+
+    def find_company(self, context: NodeContext, name: str) -> CompanyCustomer:
+        """Return one of `list_companies` by its name or ID. Raises NotFoundError or InvalidInputError."""
+        raise NotFoundError("You have no customer '{name}'.", name=truncate_input(name))
 
     def list_contracts(
         self, context: NodeContext, customer_id: bytes, site: bytes = b""
@@ -133,8 +150,10 @@ def get_accounts(tx: Transaction) -> CustomerAccounts:
 
 
 def find_order_terms(tx: Transaction, context: NodeContext, order: OrderState) -> CustomerTerms | None:
-    """Return the buyer's terms with the seller. None unless the order is from the customer's home node."""
+    """Return the buyer's terms with the seller. None unless the order is from their home node or from staff."""
     customer_id = loading.get_customer_id(context, order)
     seller = get_party_member_id(order.seller)
     terms = None if customer_id is None else get_accounts(tx).find_terms(seller, customer_id)
-    return terms if terms is not None and terms.home == get_party_member_id(order.buyer) else None
+    if terms is None or is_entered_by_seller(order):
+        return terms
+    return terms if terms.home == get_party_member_id(order.buyer) else None

@@ -69,6 +69,14 @@ def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest
     return customer
 
 
+def default_to_own_country(tx: Transaction, context: NodeContext, customer: CustomerDetails) -> dict[str, Any]:
+    """Return the fields that staff have entered, with this shop's country in any address that has none."""
+    fields: dict[str, Any] = msgspec.to_builtins(customer)
+    for name in fields.keys() & {"shipping_address", "billing_address"}:
+        fields[name].setdefault("country", SellerTerms(tx, context, context.member_id).get_profile().get("country", ""))
+    return fields
+
+
 def correct_details(customer: CustomerDetails, changes: CustomerDetails) -> CustomerDetails:
     """Return the details with each field, or part of an address, that *changes* fills in. Raises InvalidInputError."""
     old_name = customer.name

@@ -28,7 +28,7 @@ from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import iter_events
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 
 # Only the states of orders within these limits are cached, since the other party decides an order's size.
 MAX_CACHED_EVENTS = 16
@@ -64,6 +64,8 @@ _replay_cached = lru_cache(maxsize=256)(replay_messages)
 
 def get_customer_id(context: NodeContext, order: OrderState) -> bytes | None:
     """Return the buying member's ID or the buying company's verified key, or None for a guest."""
+    if is_entered_by_seller(order):
+        return (order.request or {}).get("trade_account")
     return customers.get_customer_id(order, context.require_coop().origin_id)
 
 
@@ -73,7 +75,7 @@ def load_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) 
     if order is None:
         return CustomerDetails(), ""
     language = str((order.request or {}).get("language", ""))
-    return _parse_customer(load_guest_details(tx, context, thread_id, order)), language
+    return parse_customer_details(load_guest_details(tx, context, thread_id, order)), language
 
 
 def load_guest_details(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> dict[str, Any]:
@@ -111,10 +113,11 @@ def load_customer(tx: Transaction, order: OrderState, *, is_corrected: bool = Tr
 
 def load_customer_details(tx: Transaction, order: OrderState, *, is_corrected: bool = True) -> CustomerDetails:
     """Return the order's customer data without unknown or malformed fields, which another node may send."""
-    return _parse_customer(load_customer(tx, order, is_corrected=is_corrected))
+    return parse_customer_details(load_customer(tx, order, is_corrected=is_corrected))
 
 
-def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
+def parse_customer_details(customer: dict[str, Any]) -> CustomerDetails:
+    """Return the details in a private part, without unknown or malformed fields."""
     fields = {}
     for name, value in customer.items():
         with suppress(ProtocolError, msgspec.ValidationError):

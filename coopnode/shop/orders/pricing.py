@@ -23,13 +23,14 @@ def price_request(
 ) -> QuoteDraft:
     """Return the quote for an order's request under the seller's current terms."""
     assert order.request is not None, "an order always starts with a request"
-    terms.buyer_site = get_party_member_id(order.buyer)
+    account = find_order_terms(tx, context, order)
+    terms.buyer_site = account.home if account else get_party_member_id(order.buyer)
     terms.is_for_staff = is_entered_by_seller(order)
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(tx, context, terms, order))
     if (offer := offers.find_offer(tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)
     request = order.request | {"vat_id": loading.get_buyer_vat_id(tx, order)}
-    return tax_exemptions.apply_tax_to_quote(terms, request, draft, find_order_terms(tx, context, order))
+    return tax_exemptions.apply_tax_to_quote(terms, request, draft, account)
 
 
 def contradicts_billing_address(tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState) -> bool:

@@ -422,10 +422,15 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The goods are there, so a stock quantity that is too low is raised first."""
     paid_by: CounterPayment = ""
     """How the customer has paid, for the books. Requires `is_paid`. Empty for the order's payment method."""
+    account: str = ""
+    """The name or ID of a company whose prices, credit and details apply. `customer` overrides the details."""
+    discount: str = ""
+    """For this order only: an amount including tax, or a percentage such as 10%."""
 
     def list_permissions(self) -> list[Permission]:
-        """Recording the payment, the handover and a stock correction need their own permissions."""
+        """A discount, the payment, the handover and a stock correction need their own permissions."""
         further = {
+            Permission.CUSTOMER_PRICES_WRITE: bool(self.discount),
             Permission.PAYMENTS_WRITE: self.is_paid,
             Permission.SHIPMENTS_WRITE: self.is_handed_over,
             Permission.STOCK_WRITE: self.correct_stock,

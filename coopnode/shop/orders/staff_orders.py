@@ -14,6 +14,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import FOREVER_MS
+from coopnode.common.money import parse_discount_input
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
@@ -29,7 +30,7 @@ from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
+from coopnode.protocol.orders.models import OrderState, sum_by_sku
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart import checkout
@@ -48,6 +49,9 @@ from coopnode.shop.orders import (
     operations,
     sending,
 )
+from coopnode.shop.orders.amendments.operations import send_amendment
+from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
+from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
@@ -64,7 +68,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
-from coopnode.shop.payments.status import have_goods_left
+from coopnode.shop.payments.status import ON_ACCOUNT, have_goods_left, is_on_account
 from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption, format_place
@@ -81,26 +85,22 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
     if repeatable.order is not None:
         return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
-    access_token = repeatable.access_token
-    thread_id = _request_quote(tx, context, request, repeatable)
+    thread_id = _enter_order(mailbox, request, repeatable)
+    order = operations.load_order(tx, thread_id)
 
     def send(kind: OrderEventKind, **data: object) -> None:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
 
-    # Kept even without an email address, for the link to the order if one is added later.
-    notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
-    _place_order(mailbox, thread_id, request)
-    order = operations.load_order(tx, thread_id)
-    if order.status is OrderStatus.REJECTED:
-        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
-    if not order.number:
-        send(OrderEventKind.ACCEPT)
     if request.is_paid and order.total.total_minor:
         # An order without goods cannot have "payment at pickup", but is paid at the counter all the same.
         is_unshipped = (order.shipping_method or {}).get("kind") == events.ShippingKind.NONE
         is_cash = is_unshipped and request.is_handed_over and not request.payment_method
         method = request.paid_by or ("cash" if is_cash else "")
-        send(OrderEventKind.CONFIRM_PAYMENT, **({"method": method} if method else {}))
+        send(
+            OrderEventKind.CONFIRM_PAYMENT,
+            amount_minor=order.total.total_minor,
+            **({"method": method} if method else {}),
+        )
     if request.is_handed_over:
         send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
     if request.is_paid and request.is_handed_over:
@@ -109,16 +109,40 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 
 
 def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) -> PriceSchema:
-    """Return an order's total from a real quote, which is then undone. Raises NodeError as `create_order` does."""
+    """Return the total of a real order, which is then undone. Raises NodeError as `create_order` does."""
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, context.env.random_bytes(16).hex())
     tx.begin_savepoint()
     try:
-        order = operations.load_order(tx, _request_quote(tx, context, request.draft, repeatable))
-        index = _check_quote(MessageBox(tx, context), order, request.draft)
+        order = operations.load_order(tx, _enter_order(MessageBox(tx, context), request.draft, repeatable))
     finally:
         tx.end_savepoint(roll_back=True)
-    total = compute_quote_total(order.quote or {}, index)
-    return PriceSchema.from_minor(total.total_minor, order.currency)
+    return PriceSchema.from_minor(order.total.total_minor, order.currency)
+
+
+def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout.RepeatableCheckout) -> bytes:
+    """Quote, place, accept and discount an order, and return its ID."""
+    tx = mailbox.tx
+    thread_id = _request_quote(tx, mailbox.context, request, repeatable)
+    # Kept even without an email address, for the link to the order if one is added later.
+    access_token = repeatable.access_token
+    notifications.save_access_token(tx, mailbox.context, checkout.hash_access_token(access_token), access_token)
+    _place_order(mailbox, thread_id, request)
+    order = operations.load_order(tx, thread_id)
+    if order.status is OrderStatus.REJECTED:
+        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
+    if is_on_account(order) and not request.is_paid and not get_accounts(tx).is_credit_granted(thread_id):
+        raise InvalidInputError(
+            "This customer has too little credit left. Choose another payment method, or change their terms."
+        ).for_field("account")
+    if not order.number:
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
+    try:
+        discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
+        if discount_minor or discount_bp:
+            send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor, discount_bp=discount_bp))
+    except InvalidInputError as error:
+        raise error.for_field("discount") from None
+    return thread_id
 
 
 def _request_quote(
@@ -126,12 +150,14 @@ def _request_quote(
 ) -> bytes:
     """Have this node quote an order to itself, and return the order's ID."""
     access_token = repeatable.access_token
-    customer = msgspec.to_builtins(request.customer)
+    customer = customers.default_to_own_country(tx, context, request.customer)
     fields = {"entered_by_seller": True, "language": context.config.language}
-    for name in customer.keys() & {"shipping_address", "billing_address"}:
-        customer[name].setdefault(
-            "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
-        )
+    if request.account:
+        company = get_accounts(tx).find_company(context, request.account)
+        fields["trade_account"] = company.customer_id
+        customer = msgspec.to_builtins(company.details) | customer
+        if request.shipping_method and "billing_address" in customer:
+            customer.setdefault("shipping_address", customer["billing_address"])
     if request.certificate.strip():
         fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
     draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
@@ -194,9 +220,11 @@ def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) ->
     order = operations.load_order(mailbox.tx, thread_id)
     index = _check_quote(mailbox, order, request)
     quote = order.quote or {}
-    default = (
-        events.PaymentKind.PICKUP if quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP else ""
-    )
+    default = ""
+    if not request.is_paid and any(method.get("on_account") for method in quote.get("payment_methods", ())):
+        default = ON_ACCOUNT
+    elif quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP:
+        default = events.PaymentKind.PICKUP
     payment = choose_payment_method(quote, {"shipping_method": index}, request.payment_method or default)
     buyer_automation.place_order(mailbox, thread_id, order, index, payment)
 

@@ -170,6 +170,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "email_by_seller": boolean,
             "emails_buyer": boolean,
             "entered_by_seller": boolean,
+            "trade_account": binary(32),
             "for_group_buy": SKU,
             "guest": boolean,
             "named_taxes": boolean,

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from nacl.signing import SigningKey
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.modules.trade_accounts import accounts, handlers
@@ -35,7 +34,13 @@ from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.rpc_schemas import BuyItems
 from coopnode.shop.orders.tax_exemptions import get_exemption_reason
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.modules.trade_accounts.trade_environment import export_accounting, get_balances, open_account, set_terms
+from tests.modules.trade_accounts.trade_environment import (
+    create_credentials,
+    export_accounting,
+    get_balances,
+    open_account,
+    set_terms,
+)
 from tests.shop.payments.payment_steps import add_method
 from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations, without_hooks
@@ -58,11 +63,6 @@ def list_emails(env: OrderEnvironment, name: str) -> list[str]:
 
 def get_statuses(env: OrderEnvironment, *orders: str) -> list[str]:
     return [env.view_order("bert", order)["status"] for order in orders]
-
-
-def create_credentials(number: int) -> accounts.CompanyCredentials:
-    seed = bytes([number]) * 32
-    return accounts.CompanyCredentials(bytes(SigningKey(seed).verify_key), seed, 0, seed)
 
 
 def run_on_bert(env: OrderEnvironment, send: Callable[[MessageBox], object]) -> None:

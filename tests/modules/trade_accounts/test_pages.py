@@ -82,3 +82,20 @@ async def test_member_applies_to_another_member(shop: RunningNode, coop: LocalCo
     assert "Select 1 to" in parse_page(await admin.post_form("/admin/suppliers"), 400).text
     assert (await admin.post_form("/admin/suppliers", sellers=coop.shops[1].context.member_id.hex())).status == 303
     assert "Awaiting decision" in (await admin.get("/admin/suppliers")).text
+
+
+async def test_seller_adds_a_customer_and_enters_an_order_on_their_account(shop: RunningNode) -> None:
+    admin = await log_in_admin(shop)
+    await shop.node.execute(AddListing("oil", {"title": "Oil", "price_minor": 1_000, "currency": "EUR"}))
+    assert "Enter a name" in parse_page(await admin.post_form("/admin/customers/new", name=" "), 400).text
+    assert (await admin.post_form("/admin/customers/new", name="Corner Cafe", phone="0761 123")).status == 303
+    (account,) = (await shop.node.execute(ListCustomers())).accounts
+    path = f"/admin/customers/{account.customer}"
+    assert f"{path}/details" in (await admin.get(path)).text
+    assert 'value="0761 123"' in (await admin.get(f"{path}/details")).text
+    assert (await admin.post_form(path, **TERMS)).status == 303
+
+    assert account.customer in (await admin.get("/admin/orders/new")).text
+    order = {"sku0": "oil", "quantity0": "3", "account": account.customer, "discount": "10%"}
+    assert (await admin.post_form("/admin/orders/new", **order)).status == 303
+    assert "€27.00" in parse_page(await admin.get(path)).text

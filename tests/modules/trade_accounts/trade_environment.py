@@ -14,11 +14,18 @@ from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccount
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.shop.invoices.operations import load_document_file
 from tests.support.order_environment import ADDRESS, OrderEnvironment
 from tests.support.rpc import rpc
 
 DETAILS = {"name": "Cedar Catering", "email": "buying@example.org", "billing_address": ADDRESS}
+
+
+def create_credentials(number: int) -> CompanyCredentials:
+    """Return the keys of a company that has never moved."""
+    seed = bytes([number]) * 32
+    return CompanyCredentials(derive_public_key(seed), seed, 0, seed)
 
 
 def open_account(

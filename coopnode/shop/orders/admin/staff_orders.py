@@ -15,6 +15,7 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pages.checkout_form import parse_address
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.rpc_schemas import (
     REMOVABLE_DETAILS,
     CloseOrder,
@@ -61,6 +62,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "first_added_row": len(_list_rows(form)) if "more" in form else None,
                 "shipping_methods": [method.name for method in terms.list_shipping_methods()],
                 "payment_methods": list_staff_methods(tx),
+                "accounts": [
+                    (company.customer_id.hex(), company.details.name)
+                    for company in get_accounts(tx).list_companies(context)
+                ],
                 "has_days": bool(load_schedules(terms)),
                 "has_codes": terms.has_discount_codes,
             }
@@ -77,7 +82,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch(f"quantity{row}"):
                 if sku := form[f"sku{row}"].strip():
                     items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
-        draft = parse_form(CreateOrder, form, items=items, customer=_parse_customer(form, errors))
+        draft = parse_form(CreateOrder, form, items=items, customer=parse_customer(form, errors))
         if "preview" in form:
             total = await admin.execute(request, PreviewOrder(draft))
             return await new_page.render(request, form, total=total)
@@ -87,11 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_customer(request: web.Request, form: Form) -> PageValues:
         """Show the form for correcting an order's customer details."""
         order = await admin.execute(request, GetOrder(request.match_info["order"], "seller"))
-        saved = msgspec.to_builtins(order.customer)
-        saved |= {
-            f"{kind}_{name}": text for kind in _ADDRESS_KINDS for name, text in saved.get(f"{kind}_address", {}).items()
-        }
-        return {"order": order, "form": form or saved}
+        return {"order": order, "form": form or to_form_values(order.customer)}
 
     async def load_customers(request: web.Request, _form: Form) -> PageValues:
         """List the customers. Query parameters: `q` and `page`."""
@@ -118,19 +119,28 @@ def _list_rows(form: Form) -> list[int]:
 
 
 def _parse_correction(form: Form) -> CorrectCustomer:
-    customer = _parse_customer(form, FormErrors())
+    customer = parse_customer(form, FormErrors())
     shown = (name for name in REMOVABLE_DETAILS if name.replace("_address", "_street") in form)
     return CorrectCustomer(form["order"], customer, tuple(name for name in shown if not getattr(customer, name)))
 
 
-def _parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:
+def to_form_values(customer: CustomerDetails) -> Form:
+    """Return the values of the fields that `parse_customer` reads."""
+    values: Json = msgspec.to_builtins(customer)
+    for kind in _ADDRESS_KINDS:
+        values |= {f"{kind}_{name}": text for name, text in values.pop(f"{kind}_address", {}).items()}
+    return values
+
+
+def parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:
     """Return the customer's details. Raises InvalidFormError with their errors and those already in *errors*."""
     form = {name: text.strip() for name, text in form.items()}
     customer = CustomerDetails(form.get("name", ""), form.get("email", ""), form.get("phone", ""))
     with errors.catch("email"):
         parse_email(customer.email)
     for kind in _ADDRESS_KINDS:
-        if any(form.get(f"{kind}_{name}") for name in ("method", "name", "street", "postcode", "city")):
+        is_needed = form.get(f"{kind}_method") and not form.get("account")
+        if is_needed or any(form.get(f"{kind}_{name}") for name in ("name", "street", "postcode", "city")):
             setattr(customer, f"{kind}_address", PostalAddress(**parse_address(form, kind, errors)))
     if errors:
         raise InvalidFormError(errors)

@@ -91,13 +91,15 @@ def show_outbox(state: CliContext) -> None:
 # For customers
 
 
-def _customer_options(command: Callable[..., None]) -> Callable[..., None]:
+def customer_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for a customer's addresses and contact details."""
     command = click.option("--phone", default="", help="Contact phone number.")(command)
     command = click.option("--email", default="", help="Contact email address.")(command)
     return address_options("", "Shipping address")(address_options("billing-", "Billing address")(command))
 
 
-def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
+def parse_customer_options(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
+    """Return the details that `customer_options` were given."""
     shipping_address = parse_address_options(details, "")
     return rpc_schemas.CustomerDetails(
         details["name"],
@@ -110,12 +112,14 @@ def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
 
 @add_command(order, "create", "rye=2 --paid --handed-over", "rye=2 salt --name 'Corner Cafe' --phone '0761 12345'")
 @click.argument("items", nargs=-1, required=True)
-@_customer_options
+@customer_options
 @click.option("--shipping", default="", help="Shipping method. Default: pickup.")
 @click.option("--payment", default="", help="Payment method. Default: in person at pickup, or else your first.")
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
 @click.option("--note", default="", help="The customer's wishes, for the packer and the driver.")
 @click.option("--code", default="", help="Discount code.")
+@click.option("--discount", default="", help="Amount or percentage off this order, such as 3.00 or 10%.")
+@click.option("--account", default="", help="A company whose trade account applies.")
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
 @click.option("--paid", is_flag=True, help="The customer has paid.")
@@ -139,7 +143,7 @@ def create_order(
     view = state.execute(
         rpc_schemas.CreateOrder(
             lines,
-            _parse_customer(details),
+            parse_customer_options(details),
             *choices,
             paid,
             handed_over,
@@ -147,6 +151,8 @@ def create_order(
             exempt_tax=details["exempt_tax"],
             note=details["note"],
             paid_by=paid_by or "",
+            account=details["account"],
+            discount=details["discount"],
         )
     )
     output.exit_if_json(view)
@@ -155,13 +161,13 @@ def create_order(
 
 @add_command(order, "correct", "2027-00012 --address 'Lake Street 11'", "2027-00012 --email cafe@example.org")
 @click.argument("reference", metavar="ORDER")
-@_customer_options
+@customer_options
 @click.option("--remove", type=click.Choice(rpc_schemas.REMOVABLE_DETAILS), multiple=True, help="Delete this detail.")
 def correct_customer(
     state: CliContext, /, reference: str, remove: tuple[rpc_schemas.RemovableDetail, ...], **details: str
 ) -> None:
     """Correct some of a customer's details on an order, and keep the others."""
-    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, _parse_customer(details), remove))
+    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, parse_customer_options(details), remove))
     output.exit_if_json(view)
     print_order(view)
 
@@ -190,7 +196,7 @@ def _print_customers(page: rpc_schemas.CustomerPage) -> None:
 @click.option("--currency", type=CURRENCY, help="Currency of --max-total. Default: the configured currency.")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
-@_customer_options
+@customer_options
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
 @click.option("--note", default="", help="A note for the seller.")
 def buy_items(
@@ -210,7 +216,7 @@ def buy_items(
     MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
-    customer = _parse_customer(details)
+    customer = parse_customer_options(details)
     price_limit = None
     if max_total is not None:
         currency = currency or state.load_config().currency

@@ -1,0 +1,111 @@
+"""Phone and counter orders on a trade account."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCustomer, IssueMonthlyInvoice, SaveCustomer
+from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder
+from tests.modules.trade_accounts.trade_environment import (
+    DETAILS,
+    create_credentials,
+    load_account,
+    load_invoice_file,
+    open_account,
+    set_terms,
+)
+from tests.support.order_environment import OrderEnvironment
+from tests.support.rpc import rpc
+
+pytestmark = pytest.mark.quick
+
+NAME = "Cedar Catering"
+ORDER = {"items": [{"sku": "flour", "quantity": 4}], "account": NAME, "is_handed_over": True}
+"""For 10.00 EUR."""
+
+
+def add_customer(env: OrderEnvironment, **terms: Any) -> None:
+    env.post.execute("anna", rpc(SaveCustomer), details=DETAILS)
+    set_terms(env, NAME, **terms)
+
+
+def enter_order(env: OrderEnvironment, **fields: Any) -> Any:
+    return env.post.execute("anna", rpc(CreateOrder), **ORDER | fields)
+
+
+def get_amount(env: OrderEnvironment, name: str) -> int:
+    return int(env.net.run_operation("anna", rpc(GetCustomer), customer=NAME)["terms"][name]["minor"])
+
+
+def test_orders_for_an_added_customer_share_a_monthly_invoice(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100", monthly_invoice=True)
+    orders = [enter_order(env), enter_order(env, discount="10%")]
+    assert get_amount(env, "balance") == 1_900
+    env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)
+    (invoice,) = {load_invoice_file(env, "anna", order["id"]).decode() for order in orders}
+    assert NAME in invoice
+    assert ">19.00</cbc:PayableAmount>" in invoice
+
+
+@pytest.mark.parametrize("terms", [{"credit_limit": "9.99"}, {"credit_limit": "100", "status": "suspended"}])
+def test_customer_without_enough_credit_must_pay(env: OrderEnvironment, terms: dict[str, str]) -> None:
+    add_customer(env, **terms)
+    with pytest.raises(InvalidInputError, match="too little credit"):
+        enter_order(env)
+    assert enter_order(env, is_paid=True)["number"] == "2027-00001"
+    assert get_amount(env, "balance") == 0
+
+
+def test_only_an_unpaid_order_uses_prepaid_credit(env: OrderEnvironment) -> None:
+    add_customer(env)
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="30")
+    enter_order(env, is_paid=True)
+    enter_order(env, is_paid=True, payment_method="on_account")
+    assert get_amount(env, "prepaid") == 3_000
+    enter_order(env, discount="1.50")
+    assert get_amount(env, "prepaid") == 2_150
+
+
+def test_preview_includes_the_discount_and_leaves_no_trace(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="10")
+    assert env.post.execute("anna", rpc(PreviewOrder), draft={**ORDER, "discount": "25%"})["minor"] == 750
+    assert enter_order(env)["number"] == "2027-00001"
+
+
+def test_company_on_another_site_gets_its_terms_and_sees_the_debt(env: OrderEnvironment) -> None:
+    account = open_account(env, company=create_credentials(1), credit_limit_minor=5_000, exemption_reason="School")
+    assert enter_order(env)["total"]["minor"] == 935  # without 7 % tax
+    assert '"balance_minor": 935' in load_account(env, "bert", account.seller, account.customer_id).statement
+    with pytest.raises(InvalidInputError, match="cannot change them"):
+        env.post.execute("anna", rpc(SaveCustomer), details={"name": "Other"}, customer=NAME)
+
+
+def test_details_can_be_replaced_but_not_added_twice(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    with pytest.raises(InvalidInputError, match="no other customer"):
+        add_customer(env)
+    env.post.execute("anna", rpc(SaveCustomer), details=DETAILS | {"phone": "0761 123"}, customer=NAME)
+    assert enter_order(env)["customer"]["phone"] == "0761 123"
+    assert get_amount(env, "available") == 9_000
+
+
+def test_staff_cannot_order_for_a_member(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100")
+    with pytest.raises(InvalidInputError, match="their own site"):
+        enter_order(env, account="bert")
+
+
+def test_another_site_cannot_name_an_account(env: OrderEnvironment) -> None:
+    account = open_account(env, company=create_credentials(1), credit_limit_minor=5_000, exemption_reason="School")
+    draft = SellerOrderDraft(account.seller, (("flour", 4),), PriceLimit(1_000, "EUR"))
+    claims = {"entered_by_seller": True, "trade_account": account.customer_id}
+    context = env.net["bert"].context
+    context.write(check_out, context, "token", [draft], DETAILS, claims)
+    env.post.deliver_all()
+    assert [order["total"]["minor"] for order in env.list_orders("anna")["orders"]] == [1_000]
+    assert get_amount(env, "balance") == 0
