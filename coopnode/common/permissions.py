@@ -27,8 +27,10 @@ class Permission(StrEnum):
     SHIPMENTS_READ = "shipments:read"
     SHIPMENTS_WRITE = "shipments:write"
     PAYMENTS_READ = "payments:read"
+    PAYMENTS_CONFIRM = "payments:confirm"
+    """Record that a customer has paid for an order, and give them its receipt or invoice."""
     PAYMENTS_WRITE = "payments:write"
-    """Confirm and refund payments, and reconcile bank statements."""
+    """Correct and refund payments, and reconcile bank statements."""
     INVOICES_READ = "invoices:read"
     INVOICES_WRITE = "invoices:write"
     PURCHASING_READ = "purchasing:read"
@@ -60,6 +62,7 @@ class Role(StrEnum):
     OWNER = "owner"
     MANAGER = "manager"
     FULFILLMENT = "fulfillment"
+    CASHIER = "cashier"
     CATALOG = "catalog"
     ACCOUNTANT = "accountant"
 
@@ -69,17 +72,19 @@ def _parse_permissions(names: str) -> frozenset[Permission]:
 
 
 _OWNER_PERMISSIONS = frozenset(Permission) - {Permission.GOVERNANCE_VOTE}
+_FULFILLMENT_PERMISSIONS = _parse_permissions(
+    "products:read stock:read stock:write orders:read orders:write shipments:read shipments:write"
+)
 ROLE_PERMISSIONS: Mapping[Role, frozenset[Permission]] = {
     Role.OWNER: _OWNER_PERMISSIONS,
     Role.MANAGER: _OWNER_PERMISSIONS
     - {Permission.BANK_DETAILS_WRITE, Permission.SECURITY_WRITE, Permission.USERS_WRITE, Permission.AUDIT_READ},
-    Role.FULFILLMENT: _parse_permissions(
-        "products:read stock:read stock:write orders:read orders:write shipments:read shipments:write"
-    ),
+    Role.FULFILLMENT: _FULFILLMENT_PERMISSIONS,
+    Role.CASHIER: _FULFILLMENT_PERMISSIONS | {Permission.PAYMENTS_CONFIRM},
     Role.CATALOG: _parse_permissions("products:read products:write marketing:read stock:read stock:write"),
     Role.ACCOUNTANT: _parse_permissions(
-        "products:read stock:read orders:read shipments:read payments:read payments:write invoices:read "
-        "invoices:write purchasing:read treasury:read treasury:write marketing:read customer_prices:read"
+        "products:read stock:read orders:read shipments:read payments:read payments:confirm payments:write "
+        "invoices:read invoices:write purchasing:read treasury:read treasury:write marketing:read customer_prices:read"
     ),
 }
 

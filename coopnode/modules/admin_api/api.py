@@ -19,11 +19,13 @@ from aiohttp.typedefs import Handler
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import ApiRequest, get_query_schemas
 from coopnode.modules.admin_api import handlers, tokens
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.modules.admin_api.handlers import HANDLERS, ApiCall
+from coopnode.modules.admin_api.rpc_schemas import get_scope
 from coopnode.modules.admin_api.schemas import ImageInput
 from coopnode.node.runtime import audit
 from coopnode.node.runtime.actors import Actor
@@ -126,7 +128,9 @@ async def _parse_request(
 
 def _authorize(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> ApiCall:
     token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())
-    actor = Actor(AuditChannel.API, token.name, token.scopes.split(), address=request.address)
+    scopes = token.scopes.split()
+    permissions = [permission for permission in Permission if get_scope(permission) in scopes]
+    actor = Actor(AuditChannel.API, token.name, permissions, address=request.address)
     return ApiCall(tx, context, actor, request.path)
 
 

@@ -21,6 +21,7 @@ from coopnode.common.rpc import (
 )
 from coopnode.common.schemas import ApiRequest, ApiResponse, EmptyRequest
 from coopnode.modules.admin_api import schemas, web_operations
+from coopnode.modules.admin_api.rpc_schemas import get_scope
 from coopnode.modules.admin_api.schemas import AdminProduct
 from coopnode.node.inventory.rpc_schemas import (
     AddListing,
@@ -93,7 +94,7 @@ def _declare(
         is_mutating=is_mutating,
         can_return_404=is_mutating or names_resource,
         verb=verb,
-        scopes=tuple(scope for operation in operations for scope in list_required_permissions(operation)),
+        scopes=tuple(get_scope(needed) for operation in operations for needed in list_required_permissions(operation)),
     )
 
 

@@ -18,6 +18,7 @@ from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.modules.admin_api import endpoints, schemas, tokens
 from coopnode.modules.admin_api.endpoints import AdminEndpoint
+from coopnode.modules.admin_api.rpc_schemas import get_scope
 from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
@@ -76,7 +77,7 @@ class ApiCall(msgspec.Struct, frozen=True):
             with self.actor.perform(request, is_read_only=operation.is_read_only):
                 result: T = operation.run(self.tx, self.context, request)
         except PermissionDeniedError as error:
-            raise tokens.missing_scopes_error(error.args) from None
+            raise tokens.missing_scopes_error(map(get_scope, error.args)) from None
         return result
 
     @property

@@ -20,6 +20,11 @@ API_SCOPES = tuple(
 """The permissions that a token can have."""
 
 
+def get_scope(permission: Permission) -> Permission:
+    """Return the scope that gives a token a permission. One scope covers recording and correcting payments."""
+    return Permission.PAYMENTS_WRITE if permission == Permission.PAYMENTS_CONFIRM else permission
+
+
 class ApiTokenView(Struct):
     """A token for the admin API, without its secret."""
 

@@ -78,7 +78,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show an order document such as an invoice, or download it in a `format`. `side` is buyer or seller."""
         order = request.match_info["order"]
         side = request.query.get("side", "")
-        if request.match_info["kind"] in ("invoice", "credit-note"):
+        is_invoice = request.match_info["kind"] in ("invoice", "credit-note")
+        if is_invoice and not admin.can(request, Permission.PAYMENTS_CONFIRM):
             admin.require_operation(request, ExportOrderDocument)
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 

@@ -431,7 +431,7 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
         """A discount, the payment, the handover and a stock correction need their own permissions."""
         further = {
             Permission.CUSTOMER_PRICES_WRITE: bool(self.discount),
-            Permission.PAYMENTS_WRITE: self.is_paid,
+            Permission.PAYMENTS_CONFIRM: self.is_paid,
             Permission.SHIPMENTS_WRITE: self.is_handed_over,
             Permission.STOCK_WRITE: self.correct_stock,
         }
@@ -554,7 +554,7 @@ _SELLER_PERMISSIONS: dict[str, Permission] = {
     "invoice": Permission.INVOICES_WRITE,
     "credit_note": Permission.INVOICES_WRITE,
     "refund": Permission.PAYMENTS_WRITE,
-    "confirm_payment": Permission.PAYMENTS_WRITE,
+    "confirm_payment": Permission.PAYMENTS_CONFIRM,
     "payment_reminder": Permission.PAYMENTS_WRITE,
     "payment_link": Permission.BANK_DETAILS_WRITE,
 }
@@ -590,6 +590,9 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
             "buyer": Permission.PURCHASING_WRITE,
             "seller": _SELLER_PERMISSIONS.get(self.action, self.permission),
         }
+        amount_minor = self.data.get("amount_minor")
+        if self.action == "confirm_payment" and isinstance(amount_minor, int) and amount_minor < 0:
+            by_side["seller"] = Permission.PAYMENTS_WRITE  # Undoing a payment could hide cash that was taken.
         return [by_side[self.side]] if self.side in by_side else list(by_side.values())
 
     def is_sensitive(self) -> bool:

@@ -99,7 +99,8 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
                     denied = await shop.call(route, body, token=stranger)
                     assert (denied.status, denied.headers["WWW-Authenticate"]) == (401, "Bearer"), route
                 response = await shop.call(route, body, token=token)
-                if role not in f"owner manager {roles}".split():
+                # The scope for payments includes refunds, so a cashier's token lacks it.
+                if (Role.FULFILLMENT if role is Role.CASHIER else role) not in f"owner manager {roles}".split():
                     assert response.json()["type"] == "urn:coopnode:problem:insufficient_scope", (role, route)
                     assert response.status == 403
                     response = await shop.call(route, body)  # fails if the denied request had an effect

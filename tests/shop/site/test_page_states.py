@@ -172,8 +172,8 @@ async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironmen
                 if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}$", target):
                     for fields in list_submitted_buttons(html, target):
                         assert (await session.post_form(target, None, **fields)).status != 403, (role, target, fields)
-            assert ("Accept order</button>" in html) == (role in (Role.MANAGER, Role.FULFILLMENT))
-            assert ("Mark as paid</button>" in html) == (role in (Role.MANAGER, Role.ACCOUNTANT))
+            assert ("Accept order</button>" in html) == (role in (Role.MANAGER, Role.FULFILLMENT, Role.CASHIER))
+            assert ("Mark as paid</button>" in html) == (role in (Role.MANAGER, Role.ACCOUNTANT, Role.CASHIER))
 
 
 async def test_vote_pages_render_in_every_state(net: InMemoryCoop) -> None:

@@ -13,16 +13,17 @@ import pytest
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.permissions import Role
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime import audit
 from coopnode.node.runtime.audit_schemas import ListAuditEntries
 from coopnode.node.runtime.rpc_schemas import LoginLink
 from coopnode.node.server.control_operations import ControlOperations
 from coopnode.node.server.shutdown import ShutdownController
 from coopnode.shop.invoices.bank_accounts import ACCOUNT_FIELDS
-from coopnode.shop.invoices.rpc_schemas import GetInvoiceSettings
+from coopnode.shop.invoices.rpc_schemas import GetInvoiceSettings, SetInvoiceSettings
 from coopnode.shop.notifications import security
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
-from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import ListPaymentMethods
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.users.rpc_schemas import AddUser, ListUsers, RemoveUser, SetUser
@@ -39,6 +40,7 @@ from tests.support.admin_session import (
     submit_login,
 )
 from tests.support.html_pages import parse_page
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode
 
 __all__ = ["coop", "node", "owner"]
@@ -354,7 +356,7 @@ async def test_only_an_owner_changes_the_iban_on_invoices(node: RunningNode) -> 
     [
         ("seller", "accept", "orders:write"),
         ("seller", "shipment", "shipments:write"),
-        ("seller", "confirm_payment", "payments:write"),
+        ("seller", "confirm_payment", "payments:confirm"),
         ("seller", "refund", "payments:write"),
         ("seller", "credit_note", "invoices:write"),
         ("seller", "payment_link", "bank_details:write"),
@@ -363,6 +365,23 @@ async def test_only_an_owner_changes_the_iban_on_invoices(node: RunningNode) -> 
 )
 def test_order_actions_need_their_own_permission(side: str, action: str, permission: str) -> None:
     assert SubmitOrderAction("", action, side=side).list_permissions()[0] == permission
+
+
+async def test_cashier_takes_money_but_cannot_take_it_back(node: RunningNode) -> None:
+    await node.node.execute(AddUser("cem", Role.CASHIER))
+    await node.node.execute(SetInvoiceSettings(**INVOICE_SETTINGS, exemption_reason="Small business"))
+    await node.node.execute(AddListing("oil", {"title": "Oil", "price_minor": 1_000, "currency": "EUR"}))
+    cem = await start_session(node, "cem")
+    sale = {"sku0": "oil", "quantity0": "1", "is_paid": "1", "is_handed_over": "1"}
+    assert is_denied(await cem.post_form("/admin/orders/new", **sale, discount="5"))
+    assert (await cem.post_form("/admin/orders/new", **sale)).status == 303
+    (order,) = (await node.node.execute(ListOrders())).orders
+    path = f"/admin/orders/{order.id}"
+    receipts = re.findall(f'href="({path}/invoice/[^"&]+)"', (await cem.get(path)).text)
+    assert "Oil" in (await cem.get(receipts[0])).text
+    assert is_denied(await cem.post_form(path, action="refund", side="seller", amount="5"))
+    assert is_denied(await cem.post_form(path, action="confirm_payment", side="seller", amount="-5"))
+    assert is_denied(await cem.get("/admin/invoice-settings"))
 
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:

@@ -142,7 +142,7 @@ _STEP_PERMISSIONS = {
     BulkStep.READY: [Permission.SHIPMENTS_WRITE],
     BulkStep.DELIVER: [Permission.SHIPMENTS_WRITE],
     BulkStep.RECEIVE_RETURN: [Permission.SHIPMENTS_WRITE],
-    BulkStep.CONFIRM_PAYMENT: [Permission.PAYMENTS_WRITE],
+    BulkStep.CONFIRM_PAYMENT: [Permission.PAYMENTS_CONFIRM],
     BulkStep.REMIND: [Permission.PAYMENTS_WRITE],
     BulkStep.REFUND: [Permission.PAYMENTS_WRITE],
     BulkStep.INVOICE: [Permission.INVOICES_WRITE],
