@@ -51,7 +51,7 @@ def _terms_options(function: F) -> F:
     return function
 
 
-@add_command(customer, "add", '--name "Corner Cafe" --address "Lake Street 11" --postcode 79100 --city Freiburg')
+@add_command(customer, "add", '--name "Corner Cafe" --phone "0761 12345"')
 @customer_options
 @click.option("--vat-id", default="", help="The customer's VAT ID.")
 @click.option("--replace", default="", metavar="CUSTOMER", help="Replace the details of a customer that you added.")

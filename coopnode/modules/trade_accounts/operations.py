@@ -67,6 +67,8 @@ def save_customer(tx: Transaction, context: NodeContext, request: schemas.SaveCu
     account = find_customer(tx, context, request.customer) if request.customer else _start_company_account(context)
     if request.customer and not account.is_opened_by_seller:
         raise InvalidInputError("This customer has stated their details themselves, so you cannot change them.")
+    if not (request.details.email or request.details.phone):
+        raise InvalidInputError("Enter the customer's email address or phone number.").for_field("email")
     entered = order_customers.default_to_own_country(tx, context, request.details)
     details = order_customers.prepare_customer(mailbox, entered, is_guest=True)
     details.name = " ".join(details.name.split())

@@ -87,7 +87,7 @@ async def test_member_applies_to_another_member(shop: RunningNode, coop: LocalCo
 async def test_seller_adds_a_customer_and_enters_an_order_on_their_account(shop: RunningNode) -> None:
     admin = await log_in_admin(shop)
     await shop.node.execute(AddListing("oil", {"title": "Oil", "price_minor": 1_000, "currency": "EUR"}))
-    assert "Enter a name" in parse_page(await admin.post_form("/admin/customers/new", name=" "), 400).text
+    assert "Enter a name" in parse_page(await admin.post_form("/admin/customers/new", name=" ", phone="1"), 400).text
     assert (await admin.post_form("/admin/customers/new", name="Corner Cafe", phone="0761 123")).status == 303
     (account,) = (await shop.node.execute(ListCustomers())).accounts
     path = f"/admin/customers/{account.customer}"
