@@ -26,7 +26,7 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
     hooks={
-        "hooks": ["list_obligations", "list_tasks"],
+        "hooks": ["list_obligations", "list_tasks", "list_closing_warnings"],
         "recovery": ["list_restore_faults"],
         "direct_debits.operations": ["list_destinations"],
     },

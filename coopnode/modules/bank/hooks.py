@@ -12,6 +12,8 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.shop.ledger import hooks as ledger_hooks
+from coopnode.shop.ledger.periods import DateRange
 
 
 @hooks.list_obligations.implement
@@ -32,3 +34,11 @@ def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTa
     """Count the transactions that await a decision."""
     count = tx.table(BankTransactionTable).count_by_status().get(TransactionStatus.REVIEW, 0)
     yield hooks.MemberTask(_("Bank transactions to review"), count, "/admin/bank", "payments:read")
+
+
+@ledger_hooks.list_closing_warnings.implement
+def list_closing_warnings(tx: Transaction, period: DateRange) -> list[Message]:
+    """Count the period's transactions that await a decision."""
+    rows = tx.table(BankTransactionTable).list_between(str(period.first), str(period.last))
+    count = sum(row.status == TransactionStatus.REVIEW for row in rows)
+    return [Message("Bank transactions to review: {count}", count=count)] if count else []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import date
 from decimal import Decimal
 from typing import Annotated, Literal
@@ -15,6 +16,12 @@ from coopnode.common.money import currency_exponent, format_minor
 MAX_AMOUNT_MINOR = 2**53
 StatementFormat = Literal["camt.052", "camt.053", "camt.054", "MT940", "OFX", "BAI2", "CSV"]
 CurrencyCode = Annotated[str, Meta(pattern="^[A-Z]{3}$")]
+_RETURN_IN_NAME = re.compile(r"\b(?:RETURN(?:ED)?|REVERSAL|CHARGEBACK|NSF|UNPAID)\b", re.IGNORECASE)
+_RETURN_IN_MEMO = re.compile(
+    r"\b(?:ACH RETURN|RETURNED (?:ITEM|CHE\w+|DEPOSIT\w*)|DEPOSIT\w* ITEM RETURNED|REVERSAL|CHARGEBACK|NSF|UNPAID)\b",
+    re.IGNORECASE,
+)
+"""Narrower, because the memo of a refund can mention returned goods."""
 
 
 class StatementEntry(Struct, frozen=True):
@@ -91,3 +98,8 @@ def join_texts(*texts: str | None) -> str:
     """Join the distinct, non-empty texts into one printable line."""
     line = " ".join(" ".join(dict.fromkeys(filter(None, texts))).split())
     return line if line.isprintable() else "".join(filter(str.isprintable, line))
+
+
+def is_returned_item(name: str, memo: str) -> bool:
+    """Return whether a debit is worded like a bounced check or a returned transfer."""
+    return bool(_RETURN_IN_NAME.search(name) or _RETURN_IN_MEMO.search(memo))

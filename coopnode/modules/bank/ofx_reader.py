@@ -11,7 +11,7 @@ from bankfile.normalize import parse_amount, parse_date
 from bankfile.ofx.sgml import Node, parse_tags
 
 from coopnode.common.errors import ParseError, truncate_input
-from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
+from coopnode.modules.bank.models import BankStatement, StatementEntry, is_returned_item, join_texts, to_minor
 
 _STATEMENT_TAGS = ("STMTRS", "CCSTMTRS")
 _BOUNDARIES = frozenset({*_STATEMENT_TAGS, "STMTTRN"})
@@ -19,11 +19,6 @@ _MAX_TAGS = 1_000_000
 _MAX_DEPTH = 100
 _SLOW_MARKUP = re.compile(r"<!--(?!.{0,999}?-->)|<!\[CDATA\[(?!.{0,999}?]]>)|<[?!][^>]{1100}|<\w[^<>]{256}", re.DOTALL)
 _OPEN_OR_CLOSE = re.compile(r"<(?P<end>/?)(?P<tag>[A-Za-z_][\w.:-]*+)[^<>]*+(?<!/)>\s*+(?P<value>[^<&]|<!\[CDATA\[\w)?")
-_RETURNED_ITEM = re.compile(r"\b(?:RETURN(?:ED)?|REVERSAL|CHARGEBACK|NSF|UNPAID)\b", re.IGNORECASE)
-_RETURN_IN_MEMO = re.compile(
-    r"\b(?:ACH RETURN|RETURNED (?:ITEM|CHE\w+)|REVERSAL|CHARGEBACK|NSF|UNPAID)\b", re.IGNORECASE
-)
-"""Narrower, because the memo of a refund can mention returned goods."""
 
 
 def read_ofx(text: str) -> list[BankStatement]:
@@ -95,7 +90,7 @@ def _read_entry(node: Node, currency: str) -> StatementEntry:
         name,
         bank_reference=_get_text(node, "FITID"),
         # OFX has no type for a bounced check or a returned transfer.
-        is_reversal=amount < 0 and bool(_RETURNED_ITEM.search(name) or _RETURN_IN_MEMO.search(memo)),
+        is_reversal=amount < 0 and is_returned_item(name, memo),
     )
 
 

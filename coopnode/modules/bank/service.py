@@ -18,7 +18,7 @@ from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.bank import duplicates
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
-from coopnode.modules.bank.models import BankStatement, StatementEntry
+from coopnode.modules.bank.models import BankStatement, StatementEntry, is_returned_item
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
 from coopnode.modules.bills import service as bills
@@ -87,9 +87,12 @@ def _store_series(
     def is_relevant(entry: StatementEntry) -> bool:
         if entry.amount_minor >= 0:
             return entry.amount_minor > 0
-        if entry.is_reversal or find_sales(tx, entry.text) or invoices.bills.search(entry.text):
+        if entry.is_reversal or is_returned_item(entry.name, entry.text):
             return True
-        return any(invoice.total_minor == -entry.amount_minor for invoice in invoices.search(entry.text))
+        if find_sales(tx, entry.text) or invoices.bills.search(entry.text):
+            return True
+        # Suppliers use the same numbers, but a refund is at most the total.
+        return any(invoice.total_minor >= -entry.amount_minor for invoice in invoices.search(entry.text))
 
     table = tx.table(BankTransactionTable)
     entries = [(statement, entry) for statement in statements for entry in filter(is_relevant, statement.entries)]

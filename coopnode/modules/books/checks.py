@@ -24,6 +24,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
+from coopnode.shop.ledger import hooks as ledger_hooks
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import ONE_DAY, DateRange, get_month, get_month_end
@@ -53,6 +54,10 @@ def iter_shop_blockers(tx: Transaction, context: NodeContext, books: ShopBooks) 
 def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, period: DateRange) -> Iterator[Message]:
     """Yield the blockers, and what else to know before closing."""
     yield from iter_shop_blockers(tx, context, books)
+    for warnings in ledger_hooks.list_closing_warnings.run_with_disabled(
+        tx, DateRange(books.closed.open_day, period.last)
+    ):
+        yield from warnings
     if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(CLOSED_AT_KEY):
         yield Message("A backup was restored. Later sales may be lost: compare with your last export.")
         if books.closed.is_incomplete(books.entries, period.last):

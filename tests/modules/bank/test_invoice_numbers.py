@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, ReopenBankTransaction, SettleBankTransaction
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
@@ -156,3 +157,27 @@ def test_top_up_counts_once_and_can_be_undone_until_it_is_used(shop: OrderEnviro
     shop.buy()
     with pytest.raises(InvalidInputError, match="already used"):
         decide(shop, ReopenBankTransaction, transaction)
+
+
+@pytest.mark.parametrize("text", ["Refund {}", "RETURNED DEPOSIT ITEM", "Deposited item returned", "ACH RETURN R01"])
+def test_partial_refund_or_bounced_payment_is_reviewed(shop: OrderEnvironment, text: str) -> None:
+    order = shop.buy()
+    number = invoice(shop, order)
+    shop.send_event("anna", order, "confirm_payment")
+    entries = (-500, text.format(number)), (-951, f"Supplier {number}"), (-300, "Sales tax return")
+    assert import_files(shop, bank_csv(*entries)) == {"review": 1, "unrelated": 2}
+    assert import_files(shop, bank_csv(*entries)) == {"duplicate": 1, "unrelated": 2}
+    assign(shop, list_transactions(shop)[0], number)
+    assert get_state(shop, order)[1] == 500
+
+
+def test_month_end_warns_of_transactions_under_review(shop: OrderEnvironment) -> None:
+    def warns(period: str) -> bool:
+        return "to review" in str(shop.net.run_operation("anna", rpc(GetBookReport), period=period)["warnings"])
+
+    order = shop.buy()
+    import_files(shop, to_camt((950, "Check 1001")))
+    for amount in ("5.00", "4.50"):
+        assert list(map(warns, ("2026-12", "2027-01", "2027-02"))) == [False, True, True]
+        assign(shop, list_transactions(shop)[0], order, amount=amount)
+    assert not warns("2027-01")
