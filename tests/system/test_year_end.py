@@ -407,6 +407,33 @@ def test_return_on_the_day_of_a_late_payment_is_no_recovery(year: TradingYear) -
     assert year.get_tables("anna", "2028")["bad_debts"][0][4:] == (-2_000, 8_000, -1_900)
 
 
+@pytest.mark.parametrize("state", ["open", "closed", "restored"])
+def test_undone_write_off_is_receivable_again(year: TradingYear, state: str) -> None:
+    debt = year.env.buy(("PAN", 10))
+    for action in ("shipment", "invoice"):
+        year.env.send_event("anna", debt, action)
+    year.run("anna", WriteOffOrder, order=debt)
+    back_up(year.env, "anna")
+    set_time(year.env, "2028-01-20T09:00Z")
+    if state != "open":
+        year.run("anna", CloseBooks, period="2027")
+    if state == "restored":
+        restore(year.env, "anna")
+    set_time(year.env, "2028-01-21T09:00Z")
+
+    def list_receivables() -> list[int]:
+        return [year.ask_hledger("anna", month)["Assets:Accounts receivable"] for month in MONTHS]
+
+    assert year.run("anna", WriteOffOrder, order=debt, undo=True)["payment"]["status"] == "overdue"
+    expected = [11_900, 0] if state == "open" else [0, 11_900]
+    assert list_receivables() == [*expected, 0]
+    set_time(year.env, "2028-02-02T09:00Z")
+    year.run("anna", CloseBooks, period="2028-01")
+    assert list_receivables() == [*expected, 0]
+    year.run("anna", WriteOffOrder, order=debt)
+    assert list_receivables() == [*expected, -11_900]
+
+
 def test_closing_names_a_member_who_was_off_at_the_years_end(year: TradingYear) -> None:
     year.env.net.offline.add("bert")
     set_time(year.env, "2028-01-05T09:00Z")
@@ -496,6 +523,7 @@ class RandomHistory:
             ("confirm_payment", part | {"payment_id": "sent twice"}),
             ("refund", part),
             (WriteOffOrder, {"date": self.get_past_day()}),
+            (WriteOffOrder, {"undo": True}),
         ]
         action, fields = self.rng.choice(steps)
         if isinstance(action, str):

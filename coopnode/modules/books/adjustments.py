@@ -114,11 +114,13 @@ def iter_late_payments(
             yield adjusted[-1]
 
 
-def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date) -> Iterator[LedgerEntry]:
-    """Yield the entries that keep a sale's debt out of the receivables from a day on, which must be open."""
+def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date, undone_on: date | None) -> Iterator[LedgerEntry]:
+    """Yield the entries that keep a sale's debt out of the receivables from an open day on, until it is undone."""
     adjusted = [entry for entry in booked if entry.account in (Account.BAD_DEBTS, Account.RECOVERED)]
     sales = [entry for entry in booked if entry.is_sale]
     for day in sorted({max(first_day, entry.day) for entry in sales}):
+        if undone_on and day >= undone_on:
+            break
         until = [entry for entry in sales if entry.day <= day]
         stages = [(until, "write_off", Account.BAD_DEBTS)]
         if adjusted:  # Only money is a recovery, not a credit note of the same day.
@@ -129,6 +131,9 @@ def iter_write_offs(booked: Sequence[LedgerEntry], first_day: date) -> Iterator[
             for change in _sum_by_tax(-entry for entry in (*lost, *adjusted)):
                 adjusted.append(_build_adjustment(change, kind, account, day))
                 yield adjusted[-1]
+    if undone_on:
+        for change in _sum_by_tax(-entry for entry in adjusted):
+            yield _build_adjustment(change, "write_off", Account.BAD_DEBTS, undone_on)
 
 
 def _get_debt_minor(entries: Iterable[LedgerEntry]) -> int:

@@ -191,7 +191,9 @@ class ShopBooks:
             order, booked, at_home, open_day, self._advance_rules, name_rates=name_rates
         )
         if write_off := self._write_offs.get(row.thread_id):
-            yield from adjustments.iter_write_offs(booked, self.closed.get_booking_day(*write_off))
+            first_day = self.closed.get_booking_day(write_off.day, write_off.recorded_ms)
+            undone_on = self.closed.get_booking_day(write_off.day, write_off.undone_ms) if write_off.undone_ms else None
+            yield from adjustments.iter_write_offs(booked, first_day, undone_on)
         elif closed_at := status.find_closed_debt(order):
             yield from adjustments.iter_late_payments(order, closed_at, booked, at_home, open_day)
 

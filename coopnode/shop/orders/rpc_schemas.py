@@ -473,6 +473,7 @@ class WriteOffOrder(RpcRequest[OrderView], tag="order.write_off"):
 
     order: str
     date: Annotated[str, Option("Day of the write-off, such as 2026-12-31. Default: today.")] = ""
+    undo: Annotated[bool, Option("Make it a receivable again. Canceled items stay canceled.")] = False
 
 
 RemovableDetail = Literal["email", "phone", "billing_address"]

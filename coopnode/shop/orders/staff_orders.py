@@ -305,6 +305,8 @@ def write_off_order(tx: Transaction, context: NodeContext, request: WriteOffOrde
     """Cancel what has not shipped, and write off what is owed for the rest. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    if request.undo:
+        return _undo_write_off(mailbox, thread_id)
     order = operations.load_order(tx, thread_id)
     if order.is_centrally_billed:
         raise InvalidInputError("This order is settled through the co-op's monthly statement. Ask the treasurer.")
@@ -317,6 +319,13 @@ def write_off_order(tx: Transaction, context: NodeContext, request: WriteOffOrde
     if any(line.unfulfilled for line in order.lines):
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CANCEL, {})
     mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _undo_write_off(mailbox: MessageBox, thread_id: bytes) -> OrderView:
+    if write_off := write_offs.find_write_off(mailbox.tx, thread_id):
+        write_offs.save_write_off(mailbox.tx, thread_id, write_off._replace(undone_ms=mailbox.context.env.now_ms()))
+        mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 

@@ -27,6 +27,8 @@ class WriteOff(NamedTuple):
 
     day: date
     recorded_ms: int
+    undone_ms: int = 0
+    """When it was undone, if ever. It is kept, because a closed period may have booked it."""
 
 
 def save_write_off(tx: Transaction, thread_id: bytes, write_off: WriteOff) -> None:
@@ -38,17 +40,18 @@ def save_write_off(tx: Transaction, thread_id: bytes, write_off: WriteOff) -> No
 def is_written_off(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a sale is written off and still not paid in full."""
     is_owed = bool(order.shipments) and get_payment_status(order) in OPEN_STATUSES
-    return is_owed and bool(tx.meta.get(_PREFIX + thread_id.hex()))
+    return is_owed and find_write_off(tx, thread_id) is not None
 
 
 def find_write_off(tx: Transaction, thread_id: bytes) -> WriteOff | None:
-    """Return a sale's write-off, even if it has been paid since."""
+    """Return a sale's write-off unless it was undone, even if it has been paid since."""
     data = tx.meta.get(_PREFIX + thread_id.hex())
-    return json.decode(data, type=WriteOff) if data else None
+    write_off = json.decode(data, type=WriteOff) if data else None
+    return write_off if write_off and not write_off.undone_ms else None
 
 
 def load_write_offs(tx: Transaction) -> dict[bytes, WriteOff]:
-    """Return the write-offs, by the sale's ID."""
+    """Return the write-offs, also undone ones, by the sale's ID."""
     keys = tx.meta.list_names(_PREFIX)
     return {
         bytes.fromhex(key.removeprefix(_PREFIX)): json.decode(tx.meta.get(key) or b"", type=WriteOff) for key in keys
