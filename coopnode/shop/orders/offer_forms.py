@@ -90,7 +90,7 @@ def submit_offer(
     is_net = has_net_prices(get_shop_country(tx, context))
     if form.shipping_tax not in ("", "included", "added"):
         raise InvalidInputError("Invalid input: {detail}.", detail="shipping_tax = included | added")
-    delivery_date = _parse_delivery_date(context, form.delivery_date)
+    delivery_date = parse_delivery_date(context, form.delivery_date)
     zone = context.config.zone
     default_day = to_date(terms.now_ms, zone) + timedelta(days=DEFAULT_VALID_DAYS)
     until_ms = default_until_ms or parse_last_day_ms(str(default_day), zone)
@@ -163,7 +163,8 @@ def _parse_line(terms: SellerTerms, line: OfferLineInput, currency: str, *, is_n
     return OfferItem(sku, line.quantity, price_minor, line.title, tax_bp, tax_included, line.is_service, line.unit)
 
 
-def _parse_delivery_date(context: NodeContext, text: str) -> str:
+def parse_delivery_date(context: NodeContext, text: str) -> str:
+    """Return an optional day as YYYY-MM-DD. Raises InvalidInputError if it has passed."""
     if not text:
         return ""
     day = parse_date(text, "delivery_date")

@@ -52,6 +52,7 @@ from coopnode.shop.orders import (
 from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.offer_forms import parse_delivery_date
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
@@ -209,7 +210,7 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         context.member_id,
         tuple((item.sku, validate_item_quantity(item.quantity)) for item in request.items),
         buyer_automation.PriceLimit(-1, "", request.shipping_method or PICKUP_METHOD_NAME),
-        delivery_date=request.delivery_date,
+        delivery_date=parse_delivery_date(context, request.delivery_date),
         note=request.note,
         discount_key=own.key if own else b"",
     )

@@ -174,3 +174,11 @@ def test_invoice_with_a_bare_rate_is_booked_under_its_tax(env: OrderEnvironment)
     env.send_event("anna", order, "invoice")
     run(env, SetTaxRate, destination="CA", percent="5", name="GST")
     assert report(env, "jurisdictions", get_day(env, 0)[:4]) == [("CA", "GST", 10_000, 0, 500)]
+
+
+@pytest.mark.parametrize("is_paid", [False, True])
+def test_backdated_counter_sale_is_not_booked_today(texas: OrderEnvironment, is_paid: bool) -> None:
+    sale = {"items": [{"sku": "drill", "quantity": 1}], "is_paid": is_paid, "is_handed_over": True}
+    with pytest.raises(InvalidInputError, match="in the past"):
+        run(texas, CreateOrder, delivery_date=get_day(texas, -2), **sale)
+    assert run(texas, CreateOrder, delivery_date=get_day(texas, 0), **sale)["number"].endswith("00001")
