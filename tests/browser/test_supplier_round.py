@@ -14,8 +14,8 @@ import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
 
 from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.governance.state import PolicyEntry
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.treasury_reporting import LAST_PUBLISHED_KEY
 from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry

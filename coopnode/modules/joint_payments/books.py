@@ -29,12 +29,12 @@ from coopnode.modules.joint_payments.tables import (
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.collecting import get_collectible_minor
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.ledger import hooks as ledger_hooks
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
@@ -69,10 +69,10 @@ def order_changed(tx: Transaction, local: hooks.LocalOrder, row: OrderRow, previ
         )
     )
     if is_licensed and account.seller != account.collector:
-        tx.table(CollectingTable).set_amounts(local.thread_id, iter_amounts(local.thread_id, order, account))
+        tx.table(CollectingTable).set_amounts(local.thread_id, _iter_amounts(local.thread_id, order, account))
 
 
-def iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccount) -> Iterator[CollectedAmountRow]:
+def _iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccount) -> Iterator[CollectedAmountRow]:
     """Yield the receipts and remittances of an accepted order, each with the month of its statement."""
     times_ms = list(accumulate((event.message.sent_at_ms for event in order.history), max))
     accepted = order.history.index(next(status.iter_events(order, OrderEventKind.ACCEPT)))

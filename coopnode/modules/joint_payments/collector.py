@@ -21,7 +21,7 @@ from coopnode.modules.joint_payments.receipts import (
     plan_late_refund,
     plan_receipt,
 )
-from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
+from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import suspect_threads
@@ -30,7 +30,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment, QuoteLine, select_fields
-from coopnode.protocol.orders.collecting import get_collectible_minor
+from coopnode.protocol.orders.collecting import advance_month, get_collectible_minor, get_held_minor
 from coopnode.protocol.orders.events import (
     MAX_RECEIPT_TRANSACTIONS,
     ORDER_MESSAGE_KIND,
@@ -40,7 +40,6 @@ from coopnode.protocol.orders.events import (
 )
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
@@ -115,7 +114,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
 
 def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState, now_ms: int) -> list[CoveredOrder]:
     """Return a joint payment's orders in the sequence in which they are paid, except those that were erased."""
-    covered = list(_iter_covered_orders(tx, payment_id, payment))
+    covered = list(_iter_covered_orders(tx, payment_id, payment, now_ms))
     free_minor = payment.paid_minor - payment.refunded_minor - sum(row.share.receipt_minor for row in covered)
     unpaid_minor = sum(max(0, row.share.claim_minor - row.share.receipt_minor) for row in covered)
     if unpaid_minor <= max(0, free_minor):
@@ -123,35 +122,34 @@ def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState,
 
     def keep_advance(row: CoveredOrder) -> CoveredOrder:
         """Money that has gone on to one seller cannot pay another, so its refund waits until the rest is paid."""
-        claim_minor = row.share.claim_minor + get_advance_minor(row, now_ms)
+        claim_minor = row.share.claim_minor + get_advance_minor(row)
         return row._replace(share=row.share._replace(claim_minor=claim_minor))
 
     return list(map(keep_advance, covered))
 
 
-def get_advance_minor(row: CoveredOrder, now_ms: int) -> int:
+def get_advance_minor(row: CoveredOrder) -> int:
     """Return how much of an order's refund the collector would pay with their own money.
 
     Only what was collected for it this month secures the refund. Earlier statements are paid out whatever happens
     later, and the seller's other orders may be refunded too.
     """
     order = row.order
-    account = CollectingAccount(get_party_member_id(order.seller), get_party_member_id(order.buyer), order.currency)
-    refund_minor = order.collected_minor - row.share.claim_minor
-    if refund_minor <= 0 or account.seller == account.collector:
+    if get_party_member_id(order.seller) == get_party_member_id(order.buyer):
         return 0
-    amounts = books.iter_amounts(row.thread_id, order, account)
-    takings_minor = sum(amount.amount_minor for amount in amounts if amount.month == to_month(now_ms))
-    return max(0, refund_minor - max(0, takings_minor))
+    return max(0, order.collected_minor - row.share.claim_minor - get_held_minor(order))
 
 
-def _iter_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState) -> Iterator[CoveredOrder]:
+def _iter_covered_orders(
+    tx: Transaction, payment_id: bytes, payment: OrderState, now_ms: int
+) -> Iterator[CoveredOrder]:
     rows = tx.table(CollectingTable).list_by_payment(payment_id)
     changes = _count_price_changes(payment)
     for row in rows:
         thread = load_thread(tx, row.thread_id)
         if (order := reduce_thread(thread)) is None:
             continue
+        order = advance_month(order, now_ms)
         share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
         if thread.has_gaps or thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE:
             share = share._replace(takes_receipts=False)

@@ -95,7 +95,7 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
 
 def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[CoveredOrder]) -> Iterator[str]:
     for row in covered:
-        if advance_minor := get_advance_minor(row, context.env.now_ms()):
+        if advance_minor := get_advance_minor(row):
             yield _(
                 "You no longer hold {amount} of this refund. Either ask {name} to refund the buyer, or advance it at "
                 "your own risk until their next statement.",

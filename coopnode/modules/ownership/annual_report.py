@@ -9,8 +9,8 @@ from coopnode.node.governance.minutes import get_minutes_cache
 from coopnode.node.governance.procedure.history import load_final_proposals
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.governance.polls import PollResult
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, TAX_ACCOUNTS, Account
 from coopnode.shop.ledger.periods import DateRange
 from coopnode.shop.ledger.postings import sum_postings

@@ -29,6 +29,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.treasury.journal import (
     CAPITAL_KINDS,
     REBATE_BASIS,
@@ -36,7 +37,6 @@ from coopnode.protocol.treasury.journal import (
     JournalEntryKind,
     RebateDivision,
 )
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.journal_books import get_payee
 from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer

@@ -19,10 +19,10 @@ from coopnode.node.state.trading_names import SHORT_ID_LENGTH
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import JournalEntry
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.treasury.operations import parse_period
 
 _ROUNDING_MINOR = 5

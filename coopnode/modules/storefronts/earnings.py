@@ -24,11 +24,10 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.orders.commissions import COMMISSION_DISPUTE
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, PAID, RECEIVED
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.ledger.periods import parse_payment_time
 
 ENDED_SHOWN_MS = 90 * DAY_MS

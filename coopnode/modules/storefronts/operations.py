@@ -26,8 +26,7 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
-from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.treasury.models import to_month
+from coopnode.protocol.durations import DAY_MS, to_month
 
 
 def set_storefront(tx: Transaction, context: NodeContext, request: schemas.SetStorefront) -> schemas.SavedKey:

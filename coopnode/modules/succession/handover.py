@@ -22,13 +22,13 @@ from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.tables.predecessors import SCHEDULED_KEY
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode, format_invitation, parse_invitation
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTION
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.shop.ledger.saved_entries import save_entries
 from coopnode.shop.orders.tables.orders import OrderTable

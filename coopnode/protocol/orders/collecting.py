@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.models import OrderState
@@ -32,12 +33,30 @@ def get_collectible_minor(order: OrderState) -> int:
     return max(0, min(unpaid_minor, limit_minor))
 
 
+def get_held_minor(order: OrderState) -> int:
+    """Return the part of the receipt that is neither remitted nor on the statement of an earlier month."""
+    return max(0, order.receipt_minor - order.remitted_minor - order.passed_on_minor)
+
+
+def advance_month(order: OrderState, at_ms: int) -> OrderState:
+    """Return an order as a message of this time finds it."""
+    if not order.is_collected or (month := to_month(at_ms)) <= order.collecting_month:
+        return order
+    passed_on_minor = order.collected_minor - order.remitted_minor
+    return release_surplus(replace(order, collecting_month=month, passed_on_minor=passed_on_minor))
+
+
 def release_surplus(order: OrderState) -> OrderState:
-    """Release what the collector holds beyond need. That is final, because their refund may already be on its way."""
+    """Release what was collected beyond need.
+
+    That is final while the collector holds the money, because their refund may already be on its way. Afterwards it is
+    not, or they could charge the seller for every refund that the seller has ever paid directly.
+    """
     if not order.receipt_minor:
         return order
     surplus_minor = order.receipt_minor - get_collectible_minor(order)
-    return replace(order, released_minor=max(order.released_minor, surplus_minor))
+    final_minor = min(order.released_minor, get_held_minor(order))
+    return replace(order, released_minor=max(final_minor, surplus_minor))
 
 
 def apply_receipt(order: OrderState, body: EventBody, _: bytes) -> OrderState:

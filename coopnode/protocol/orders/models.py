@@ -205,6 +205,10 @@ class OrderState:
     """The part of the receipt that the order has at some time not needed, and that the collector may pay back."""
     remitted_minor: int = 0
     """What the collector has passed on outside the monthly statement, less repayments."""
+    collecting_month: int = 0
+    """The latest month (YYYYMM) of a message since the order became a collected one."""
+    passed_on_minor: int = 0
+    """What the statements before that month pass on from the collector to the seller."""
     dispute: str = ""
     """The buyer's open complaint."""
     history: tuple[OrderEvent, ...] = ()

@@ -50,6 +50,7 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     try:
         if message.parties != {order.buyer, order.seller}:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the message is not between this order's buyer and seller")
+        order = collecting.advance_month(order, message.sent_at_ms)
         kind = events.parse_event_kind(message.body)
         updated = _apply_event(order, side, kind, message.body, message.message_id)
     except ProtocolError as error:

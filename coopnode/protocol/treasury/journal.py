@@ -20,10 +20,10 @@ from coopnode.protocol import validation
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_PRICE_MINOR
 from coopnode.protocol.treasury import bills
-from coopnode.protocol.treasury.models import to_month
 
 JOURNAL_COLLECTION = "journal"
 """The collection that holds journal entries."""

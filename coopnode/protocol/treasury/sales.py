@@ -13,7 +13,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
 from coopnode.protocol.orders import commissions, group_buys
@@ -21,7 +21,7 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.protocol.treasury.models import RecognizedSale, to_month
+from coopnode.protocol.treasury.models import RecognizedSale
 
 BP_SCALE = 10_000
 FULFILLED_STATUSES = frozenset({OrderStatus.RECEIVED, OrderStatus.COMPLETED})

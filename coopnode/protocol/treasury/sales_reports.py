@@ -17,8 +17,9 @@ from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root, to_month
+from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root
 
 ACCOUNT_COLLECTION = "account"
 """The collection that holds account records."""

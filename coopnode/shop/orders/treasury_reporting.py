@@ -16,7 +16,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import decode_record
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.state import CoopState
@@ -25,7 +25,7 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales, sales_reports
-from coopnode.protocol.treasury.models import RecognizedSale, to_month
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 

@@ -22,6 +22,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import OutboxEntry
 from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import amendments, commissions, invoices, transitions
 from coopnode.protocol.orders.bodies import QuotedShipping
@@ -38,7 +39,6 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import builder, issuing, signed_accounts

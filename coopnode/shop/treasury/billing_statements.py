@@ -22,10 +22,10 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId, decode_head
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import statements
 from coopnode.protocol.treasury.journal import MAX_MONTH
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.shop.invoices import signed_accounts

@@ -18,9 +18,9 @@ from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import (
     MemberStatement,
     StatementDiscrepancy,

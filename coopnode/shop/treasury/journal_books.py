@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from coopnode.common.i18n import format_month, to_date
 from coopnode.common.money import format_tax_rate
 from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual, JournalEntry, JournalEntryKind
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.invoices.tax_ids import get_vat_country
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account

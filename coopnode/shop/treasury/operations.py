@@ -20,10 +20,9 @@ from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers

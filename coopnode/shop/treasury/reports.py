@@ -20,12 +20,12 @@ from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.office_records import OfficeTerm
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.ledger.periods import DateRange
 from coopnode.shop.treasury.journal_books import JournalBooks, get_payee
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from fractions import Fraction
 from itertools import zip_longest
 from math import floor
+from time import gmtime
 from typing import Any
 
 from tests.conformance.reference.catalog import UPPER, check_alphabet
@@ -480,7 +481,8 @@ def new_order() -> Order:
     zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
     return {
         **dict.fromkeys(("is_guest", "is_joint", "is_licensed"), False),
-        **dict.fromkeys(("receipt", "released", "acknowledged", "remitted"), 0),
+        **dict.fromkeys(("receipt", "released", "acknowledged", "remitted", "passed_on"), 0),
+        "month": (0, 0),
         "status": "new",
         "quote": None,
         "lines": [],
@@ -858,6 +860,19 @@ def collectible(order: Order) -> int:
     return int(max(0, min(amount_owed(order) + order["acknowledged"], limit)))
 
 
+def update_released(order: Order) -> None:
+    if order["receipt"]:
+        held = order["receipt"] - order["remitted"] - order["passed_on"]
+        order["released"] = max(0, order["receipt"] - collectible(order), min(order["released"], held))
+
+
+def begin_month(order: Order, sent_ms: int) -> None:
+    month = gmtime(sent_ms // 1_000)[:2]
+    if order["is_guest"] and order["is_joint"] and order["is_licensed"] and month > order["month"]:
+        order.update(month=month, passed_on=collected(order) - order["remitted"])
+        update_released(order)
+
+
 def do_payment_receipt(order: Order, body: dict[str, Any], _: bytes) -> None:
     require(order["is_guest"] and order["is_joint"] and order["is_licensed"], "invalid_transition")
     drop = order["receipt"] - body["total_minor"]
@@ -930,8 +945,7 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
     if event in ("cancel", "withdraw", "shipment", "receive_return") and changed["lines"] != order["lines"]:
         changed["pending"] = None
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
-    if changed["receipt"]:
-        changed["released"] = max(changed["released"], changed["receipt"] - collectible(changed))
+    update_released(changed)
     return changed
 
 
@@ -946,6 +960,7 @@ def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None
     for message in messages:
         try:
             require({message["author"], *message["to"]} == parties, "not_a_party")
+            begin_month(order, message["sent_ms"])
             order = apply_event(
                 order, "buyer" if message["author"] == buyer else "seller", message["body"], message["id"]
             )

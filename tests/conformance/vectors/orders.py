@@ -5,7 +5,7 @@ Many vectors start with the same messages, so each message is stored once, named
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, cast
 
 from coopnode.protocol.encoding import encode
@@ -38,20 +38,21 @@ class OrderThread:
     messages: tuple[bytes, ...] = ()
     authors: tuple[bytes, ...] = ()
     buyer: bytes = ANNA
+    sent_ms: int = NOW_MS
 
     def append_event(self, author: bytes, event: str | None, fields: dict[str, Any]) -> OrderThread:
         body = fields if event is None else {"event": event, **fields}
         by, other = ("anna key 0", BERT) if author == self.buyer else ("bert key 0", self.buyer)
         number = self.authors.count(author)
         read = [self.authors.count(other)]
-        data = make_message(by, author=author, to=[other], number=number, read=read, body=body)
+        data = make_message(by, author=author, to=[other], number=number, read=read, body=body, sent_ms=self.sent_ms)
         return self.append_message(data, f"{len(self.messages) + 1} {event}", author)
 
     def append_message(self, data: bytes, name: str, author: bytes) -> OrderThread:
         while builders.SHARED.get(name, data.hex()) != data.hex():
             name += "'"
         builders.share_value(name, data.hex())
-        return OrderThread((*self.messages, data), (*self.authors, author), self.buyer)
+        return OrderThread((*self.messages, data), (*self.authors, author), self.buyer, self.sent_ms)
 
     def from_buyer(self, event: str | None, /, **fields: Any) -> OrderThread:
         return self.append_event(self.buyer, event, fields)
@@ -106,6 +107,9 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
     def repay(thread: OrderThread, amount_minor: int) -> OrderThread:
         return thread.from_buyer("confirm_repayment", amount_minor=amount_minor, paid_ms=NOW_MS)
 
+    def next_month(thread: OrderThread) -> OrderThread:
+        return replace(thread, sent_ms=NOW_MS + 31 * 86_400_000)
+
     placed = place(ANNA[:20] + b"\x01")
     paid = receipt(placed, TOTAL).from_seller("accept", number="2027-00001")
     paid = paid.from_seller("confirm_payment", amount_minor=TOTAL, payment_id="receipt:1")
@@ -113,6 +117,7 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
     refunded = reduced.from_seller("refund", amount_minor=950)
     crossed = receipt(paid.from_seller("cancel").from_seller("refund", amount_minor=TOTAL), 0)
     acknowledged = crossed.from_seller("refund", amount_minor=TOTAL, payment_id="receipt:2")
+    backdated = replace(next_month(reduced).from_seller("refund", amount_minor=950), sent_ms=NOW_MS)
     return [
         ("collected", "and acknowledged", paid, "ok"),
         ("receipt without a license", "an ordinary order", receipt(make_accepted(), 1), "invalid_transition"),
@@ -123,6 +128,10 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
         ("late refund by the collector", "it crossed the seller's own", receipt(refunded, 2_090), "ok"),
         ("late refund acknowledged", "although the refunds then exceed the payments", acknowledged, "ok"),
         ("refund above the release", "by a cent", receipt(receipt(refunded, 2_090), 2_089), "limit_exceeded"),
+        ("refund advanced", "in the next month", receipt(next_month(reduced), 2_090), "ok"),
+        ("second refund next month", "the release has lapsed", receipt(next_month(refunded), 2_090), "limit_exceeded"),
+        ("second refund backdated", "the month has begun", receipt(backdated, 2_090), "limit_exceeded"),
+        ("second refund of remitted money", "it is not held", receipt(remit(refunded, TOTAL), 2_090), "limit_exceeded"),
         ("remitted and repaid", "each signs what they got", repay(remit(paid, TOTAL), 950), "ok"),
         ("remittance too high", "by a cent", remit(paid, TOTAL + 1), "limit_exceeded"),
         ("repayment too high", "nothing was remitted", repay(paid, 1), "limit_exceeded"),

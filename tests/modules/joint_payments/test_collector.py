@@ -610,3 +610,20 @@ async def test_pages_explain_a_refund_that_is_due_and_a_debt_that_waits(coop: Co
         text = parse_page(await admin.get("/admin/treasury/statement?period=2028-01")).text
         assert "Nothing is due now." in text
         assert "only after payment from bert" in text
+
+
+@pytest.mark.parametrize("passed_on", ["directly", "before the refund", "after the refund"])
+def test_collector_cannot_charge_for_a_refund_of_money_that_was_passed_on(coop: CollectingCoop, passed_on: str) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    if passed_on == "directly":
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    if passed_on == "before the refund":
+        set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
+    if passed_on == "after the refund":
+        set_time(coop.env, "2028-01-05T09:00Z")
+    debt_minor = coop.get_debt("anna")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (debt_minor, 1_190)

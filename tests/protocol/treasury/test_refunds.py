@@ -13,13 +13,13 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from msgspec import structs
 
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import refunds, sales, sales_reports
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind, RebateDivision
-from coopnode.protocol.treasury.models import RecognizedSale, to_month
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
 from coopnode.protocol.treasury.statements import MemberStatement
 from tests.protocol.builders import FAST_SETTINGS

@@ -14,12 +14,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root, to_month
+from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.order_harness import BUYER, MINUTE_MS, SELLER, START_MS, OrderHarness
 

@@ -15,7 +15,7 @@ from coopnode.node.governance.rpc_schemas import GetPolicyParameter
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import own_records
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
-from coopnode.protocol.treasury.models import to_month
+from coopnode.protocol.durations import to_month
 from coopnode.shop.orders import seller_automation, treasury_reporting
 from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.shop.treasury import reports

@@ -46,10 +46,9 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.durations import DAY_MS, to_month
 from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.payments import pain
 from coopnode.shop.treasury import billing_statements, reports
 from coopnode.shop.treasury.operations import parse_statement_period

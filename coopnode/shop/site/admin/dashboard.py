@@ -33,9 +33,9 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.hooks import MemberTask
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.database import is_storage_failure
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import list_candidates
-from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.governance.admin import joining
 from coopnode.shop.moderation import decisions
 from coopnode.shop.orders import operations as order_operations

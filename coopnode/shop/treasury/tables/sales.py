@@ -11,7 +11,8 @@ from collections.abc import Iterable
 import msgspec
 
 from coopnode.node.storage.feature_table import FeatureTable
-from coopnode.protocol.treasury.models import RecognizedSale, to_month
+from coopnode.protocol.durations import to_month
+from coopnode.protocol.treasury.models import RecognizedSale
 
 _DECODER = msgspec.msgpack.Decoder(RecognizedSale)
 _REMOVED = b""
