@@ -30,11 +30,15 @@ class CollectingBalances:
             return False
         return self.get_owed_minor(account) + self._table.sum_unpaid(account) + total_minor <= terms.limit_minor
 
-    def get_owed_minor(self, account: CollectingAccount) -> int:
-        """Return what is collected and has not reached the seller; negative if they owe refunds to the collector."""
+    def sum_by_month(self, account: CollectingAccount) -> dict[int, int]:
+        """Return what an account has added to each of this co-op's statements."""
         genesis = self._context.require_coop().genesis
         # Earlier amounts are on the statements of the co-op that this one succeeds.
-        by_month = self._table.sum_by_month(account, genesis.time_ms if genesis.predecessors else 0)
+        return self._table.sum_by_month(account, genesis.time_ms if genesis.predecessors else 0)
+
+    def get_owed_minor(self, account: CollectingAccount) -> int:
+        """Return what is collected and has not reached the seller; negative if they owe refunds to the collector."""
+        by_month = self.sum_by_month(account)
         last_month = self._last_settled_months.get((account.seller, account.currency), 0) if by_month else 0
         billed = [minor for month, minor in by_month.items() if month <= last_month]
         recent_minor = sum(by_month.values()) - sum(billed)

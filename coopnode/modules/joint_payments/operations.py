@@ -17,6 +17,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -214,6 +215,16 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
             currency=truncate_input(account.currency),
         )
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
+    # It comes off this month's statement, so an earlier one would demand the same money again.
+    sign = -1 if request.repayment else 1
+    current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(to_month(context.env.now_ms()), 0)
+    earlier_minor = sign * owed_minor - current_minor
+    if earlier_minor > 0 and left_minor > current_minor:
+        raise InvalidInputError(
+            "{amount} is on an earlier statement, and must be paid through the co-op. If you have received it, pay it "
+            "back.",
+            amount=format_money(earlier_minor, account.currency),
+        ).for_field("amount")
     paid_ms = parse_payment_time(request.date, context.env.now_ms(), context.config.zone)
     for thread_id, available_minor in available.items():
         if part_minor := min(left_minor, available_minor):

@@ -627,3 +627,25 @@ def test_collector_cannot_charge_for_a_refund_of_money_that_was_passed_on(coop: 
     debt_minor = coop.get_debt("anna")
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
     assert (coop.get_debt("anna"), coop.get_balance(cart)) == (debt_minor, 1_190)
+
+
+def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None:
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    with pytest.raises(InvalidInputError, match=r"€23\.80 is on an earlier statement"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="23.80", date="2027-12-31")
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380, "2028-01-05")
+    publish_all_accounts(coop.env.post)
+    coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
+    with pytest.raises(InvalidInputError, match=r"€23\.80 is on an earlier statement"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.91")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+
+    coop.settle("2027-12")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="1.90", repayment=True)
+    set_time(coop.env, "2028-02-05T09:00Z")
+    with pytest.raises(InvalidInputError, match=r"€10\.00 is on an earlier statement"):
+        coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="10", repayment=True)
