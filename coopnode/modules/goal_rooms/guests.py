@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.modules.goal_rooms import erasure, notifications, seats, service
+from coopnode.modules.goal_rooms import erasure, notifications, offers, seats, service
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
 from coopnode.node.catalog.member_names import MIN_ID_PREFIX_LENGTH
@@ -77,15 +77,36 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.Res
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     guest = _find_guest(tx, context, request.room, request.guest)
     token = _replace_link(tx, context, bytes.fromhex(guest.room), guest.seat, guest.email)
+    _revoke_reachable_links(tx, context, bytes.fromhex(guest.room), guest.seat)
     return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
 
 def revoke_shown_links(tx: Transaction, context: NodeContext, username: str) -> None:
-    """Replace the links that a user was shown. An address that they could have entered does not get the new one."""
+    """Replace the links that a user was shown, and those to which these lead."""
     for guest in tx.table(GoalRoomTable).list_guests_shown_to(username):
-        if guest.is_email_from_link:
-            tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(guest.room_id, guest.seat))
-        _replace_link(tx, context, guest.room_id, guest.seat, "" if guest.is_email_from_link else guest.email)
+        _revoke_link(tx, context, guest)
+        _revoke_reachable_links(tx, context, guest.room_id, guest.seat)
+
+
+def _revoke_reachable_links(tx: Transaction, context: NodeContext, room_id: bytes, seat: int) -> None:
+    """Replace the links that a guest's page shows: those of the people on their side, and of their orders."""
+    loaded, _ = service.load_room(tx, room_id)
+    if loaded is None:
+        return
+    party = messages.make_party_id(context.member_id, seat)
+    for guest in tx.table(GoalRoomTable).list_guests(room_id):
+        participant = loaded.room.participants.get(messages.make_party_id(context.member_id, guest.seat))
+        if participant is not None and participant.side == party and guest.seat != seat:
+            _revoke_link(tx, context, guest)
+    if party == loaded.room.buyer:
+        offers.replace_order_links(tx, context, loaded.room)
+
+
+def _revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow) -> None:
+    """Replace a link. An address that any of its holders could have entered does not get the new one."""
+    if guest.is_email_from_link:
+        tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(guest.room_id, guest.seat))
+    _replace_link(tx, context, guest.room_id, guest.seat, "" if guest.is_email_from_link else guest.email)
 
 
 def _replace_link(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:

@@ -24,7 +24,7 @@ from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text,
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.steps import VOID_STATUSES, is_taken
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
@@ -40,10 +40,12 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import notifications, offers
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT
 from coopnode.shop.orders.customers import prepare_customer
+from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.offer_forms import OfferLineInput, OfferTermsInput, build_fields, submit_offer, suggest_fields
 from coopnode.shop.orders.offer_schemas import SellerOffer
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.orders.tables.offers import OfferTable
+from coopnode.shop.orders.tables.order_rows import move_checkout
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments.status import PREPAID_KINDS, get_method_kind
 from coopnode.shop.payments.views import describe_payment_method
@@ -296,6 +298,21 @@ def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: R
         if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
             break
     return repeatable
+
+
+def replace_order_links(tx: Transaction, context: NodeContext, room: GoalRoom) -> None:
+    """Revoke the links to the orders of a buyer who is this node's guest. The room shows the new ones."""
+    for item in room.items.values():
+        row = find_checkout(tx, context, room.room_id, item).order if item.kind == OFFER else None
+        if row is None or row.cart_id is None:
+            continue
+        order = reduce_thread(load_thread(tx, row.thread_id))
+        if order is None or "company" in (order.request or {}):  # A company's purchase is filed under its link.
+            continue
+        token = checkout.generate_access_token(context.env)
+        checkout_id = checkout.hash_access_token(token)
+        move_checkout(tx, row.cart_id, checkout_id)
+        notifications.save_access_token(tx, context, checkout_id, token)
 
 
 def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:

@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import translate_message, use_locale
 from coopnode.common.permissions import Role
 from coopnode.modules.goal_rooms import actions, guests, service, steps
-from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl, ResetGuestLink, ShowGuestLink
+from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl, GetRoom, ResetGuestLink, ShowGuestLink
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, SetUser
@@ -243,3 +243,19 @@ async def test_former_staff_lose_the_links_that_they_saw(room_env: RoomEnvironme
         await node.perform(rpc(SetUser if change else RemoveUser), username="a-manager", **change)
         paths = [calendar, *(f"/room/{link['access_token']}" for link in links)]
         assert [(await node.get(path)).status for path in paths] == [404, 404, 200]
+
+
+@pytest.mark.parametrize("is_reset", [False, True])
+async def test_revoked_link_takes_along_those_to_which_it_led(room_env: RoomEnvironment, is_reset: bool) -> None:
+    room = open_for_prospect(room_env)
+    invited = [room_env.invite("solar", room, guest=f"Guest {seat}", seat=seat) for seat in (0, PROSPECT)]
+    view = room_env.perform("solar", room, "accept_offer", make_offer(room_env, room, "Advice: 9 EUR") | GIL, PROSPECT)
+    paths = [*(f"/room/{guest['access_token']}" for guest in invited), view["offers"][0]["order_path"]]
+    async with serve_member(room_env.net, "solar") as node:
+        manager = await log_in_as(node, Role.MANAGER)
+        await manager.get(f"/admin/rooms?link={room}-1")
+        if is_reset:
+            await node.perform(rpc(ResetGuestLink), room=room, guest="Gil")
+        await node.perform(rpc(RemoveUser), username="a-manager")
+        paths.append((await node.perform(rpc(GetRoom), room=room, seat=PROSPECT))["offers"][0]["order_path"])
+        assert [(await node.get(path)).status for path in paths] == [200, 404, 404, 200]

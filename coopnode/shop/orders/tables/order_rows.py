@@ -1,4 +1,4 @@
-"""Copy the rows that belong to an order from another database of the same shop."""
+"""Copy the rows that belong to an order from another database of the same shop, or move them to a new link."""
 
 from __future__ import annotations
 
@@ -57,3 +57,9 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
 def _copy_checkout(tx: Transaction, source: Transaction, cart_id: bytes) -> None:
     for table, column in _CHECKOUT_COLUMNS.items():
         copy_rows(tx, source, table, column, cart_id)
+
+
+def move_checkout(tx: Transaction, old_id: bytes, new_id: bytes) -> None:
+    """Give a checkout the ID of another access token. Save that token next."""
+    for table, column in (_CHECKOUT_COLUMNS | {"orders": "cart_id", "price_limits": "cart_id"}).items():
+        tx.connection.execute(f"UPDATE {table} SET {column} = ? WHERE {column} = ?", (new_id, old_id))
