@@ -13,6 +13,8 @@ from coopnode.common.permissions import Role
 from coopnode.modules.goal_rooms import actions, guests, service, steps
 from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl, GetRoom, ResetGuestLink, ShowGuestLink
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.cart.checkout import submit_buyer_event
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, SetUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
@@ -259,3 +261,18 @@ async def test_revoked_link_takes_along_those_to_which_it_led(room_env: RoomEnvi
         await node.perform(rpc(RemoveUser), username="a-manager")
         paths.append((await node.perform(rpc(GetRoom), room=room, seat=PROSPECT))["offers"][0]["order_path"])
         assert [(await node.get(path)).status for path in paths] == [200, 404, 404, 200]
+
+
+@pytest.mark.parametrize("kind", [OrderEventKind.CANCEL, OrderEventKind.WITHDRAW])
+@pytest.mark.parametrize("lines", [[[0, 98]], [[1, 1]]])
+def test_seller_is_warned_of_an_offer_that_is_kept_only_in_part(
+    room_env: RoomEnvironment, kind: OrderEventKind, lines: list[list[int]]
+) -> None:
+    room = open_for_prospect(room_env)
+    form = make_offer(room_env, room, "Advice: 100 x 5 EUR", "Setup: 900 EUR") | GIL
+    path = room_env.perform("solar", room, "accept_offer", form, PROSPECT)["offers"][0]["order_path"]
+    sale = get_sale(room_env, room)
+    assert "part of your offer" not in str(sale["warnings"])
+    event = {"access_token": path.rpartition("/")[2], "thread_id": sale["id"], "kind": kind, "fields": {"lines": lines}}
+    room_env.post.execute("solar", submit_buyer_event, **event)
+    assert "part of your offer" in str(get_sale(room_env, room)["warnings"])
