@@ -113,7 +113,7 @@ add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manage
 add_operation(
     user,
     rpc_schemas.RemoveUser,
-    "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, invoice notes and proxies of theirs "
-    "stay: see `coopnode user audit --user {result.username}`.",
+    "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, licenses, invoice notes and proxies "
+    "of theirs stay: see `coopnode user audit --user {result.username}`.",
     "ben",
 )
