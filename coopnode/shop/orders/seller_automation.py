@@ -268,7 +268,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
         body["tax_country"] = tax_country
     body |= offers.build_date_fields(offer, draft) or delivery_days.build_quote_fields(
-        tx, terms, draft.shipping_methods
+        tx, terms, order, draft.shipping_methods
     )
     body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body, offer.payment if offer else None)
     texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))

@@ -70,6 +70,7 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
 from coopnode.shop.payments.status import ON_ACCOUNT, have_goods_left, is_on_account
+from coopnode.shop.shipping.delivery_days import find_default_day
 from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption, format_place
@@ -206,11 +207,14 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         raise InvalidInputError("There is no discount named '{name}'.", name=truncate_input(code)).for_field(
             "discount_code"
         )
+    method = request.shipping_method or PICKUP_METHOD_NAME
+    day = parse_delivery_date(context, request.delivery_date) or find_default_day(tx, terms, method)
     return checkout.SellerOrderDraft(
         context.member_id,
         tuple((item.sku, validate_item_quantity(item.quantity)) for item in request.items),
-        buyer_automation.PriceLimit(-1, "", request.shipping_method or PICKUP_METHOD_NAME),
-        delivery_date=parse_delivery_date(context, request.delivery_date),
+        buyer_automation.PriceLimit(-1, "", method),
+        # Goods that the customer already has must not take a place on a delivery day.
+        delivery_date="" if request.is_handed_over else day,
         note=request.note,
         discount_key=own.key if own else b"",
     )

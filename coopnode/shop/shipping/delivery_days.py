@@ -25,6 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.shipping.order_days import get_delivery_day, get_moved_day, get_quoted_days
 from coopnode.shop.shipping.schedules import MAX_CLOSED_PERIODS, DeliverySchedule
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
@@ -93,15 +94,33 @@ def choose_date(order: OrderState, method_index: int, chosen: str = "") -> str:
 # The seller
 
 
-def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Mapping[str, object]]) -> QuoteBody:
-    """Return the `delivery_dates` field for a quote's shipping methods, or {} if none has fixed days."""
+def build_quote_fields(
+    tx: Transaction, terms: SellerTerms, order: OrderState, methods: Sequence[Mapping[str, object]]
+) -> QuoteBody:
+    """Return the `delivery_dates` field for a quote's shipping methods, or {} if the order needs no day.
+
+    An order that staff enter has a day only if they name one, which they may do after its cut-off.
+    """
+    by_staff = is_entered_by_seller(order)
+    if by_staff and "delivery_date" not in (order.request or {}):
+        return {}
     schedules = _load_current_schedules(tx, terms)
     rows = [
-        [index, list(map(str, schedule.list_open_days(terms.now_ms))), schedule.hours]
+        [index, list(map(str, schedule.list_open_days(terms.now_ms, ignore_cutoff=by_staff))), schedule.hours]
         for index, method in enumerate(methods)
         if (schedule := schedules.get(str(method["name"]))) is not None
     ]
     return {"delivery_dates": rows} if rows else {}
+
+
+def find_default_day(tx: Transaction, terms: SellerTerms, method: str) -> str:
+    """Return a method's earliest open day, or "" if it has no fixed days.
+
+    If none is open, return today, so that the order is refused instead of being left without a day.
+    """
+    if (schedule := _load_current_schedules(tx, terms).get(method)) is None:
+        return ""
+    return str(min(schedule.list_open_days(terms.now_ms), default=schedule.get_today(terms.now_ms)))
 
 
 def has_place(
@@ -121,7 +140,7 @@ def has_place(
     if schedule is None:
         return True
     day = date.fromisoformat(booking[1])
-    if by_staff:
+    if by_staff or is_entered_by_seller(order):
         return day >= schedule.get_today(terms.now_ms) and not schedule.is_closed(day) and day not in schedule.full
     return day in schedule.list_open_days(terms.now_ms)
 

@@ -9,6 +9,8 @@ from msgspec import Meta, Struct
 
 from coopnode.common.i18n import find_zone
 
+MAX_QUOTED_DAYS = 64
+"""What a quote can hold for one method. See `delivery_dates` in protocol/spec/orders.md."""
 BOOKING_HORIZON_DAYS = 42
 """How many days can be booked, counted from the first whose cut-off is today."""
 MAX_CUTOFF_DAYS = 28
@@ -53,13 +55,12 @@ class DeliverySchedule(Struct, frozen=True, omit_defaults=True):
         """Return whether there is no delivery on a day."""
         return day.isoweekday() not in self.weekdays or any(first <= day <= last for first, last in self.closed)
 
-    def list_open_days(self, now_ms: int) -> list[date]:
+    def list_open_days(self, now_ms: int, *, ignore_cutoff: bool = False) -> list[date]:
         """Return the days that can be ordered for now, earliest first."""
-        first = self.get_today(now_ms) + timedelta(days=self.cutoff_days)
-        days = (first + timedelta(days=offset) for offset in range(BOOKING_HORIZON_DAYS))
-        return [
-            day for day in days if not self.is_closed(day) and day not in self.full and now_ms < self.get_cutoff_ms(day)
-        ]
+        today = self.get_today(now_ms)
+        days = (today + timedelta(days=offset) for offset in range(self.cutoff_days + BOOKING_HORIZON_DAYS))
+        free = (day for day in days if not self.is_closed(day) and day not in self.full)
+        return [day for day in free if ignore_cutoff or now_ms < self.get_cutoff_ms(day)][:MAX_QUOTED_DAYS]
 
 
 def to_timestamp_ms(day: date, minute: int, zone: tzinfo) -> int:

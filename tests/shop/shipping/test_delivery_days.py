@@ -185,3 +185,26 @@ def test_advance_payment_is_due_before_the_delivery(shop: OrderEnvironment) -> N
     )
     order = shop.buy(("flour", 1), data={"delivery_date": FRIDAY})
     assert shop.view_order("bert", order)["payment"]["due_ms"] == to_ms("2027-03-04 12:00Z")
+
+
+def test_counter_sales_neither_take_nor_need_a_place(shop: OrderEnvironment) -> None:
+    items = [{"sku": "salt", "quantity": 1}]
+    set_days(shop, method="pick-up", capacity=1)
+    cases: list[dict[str, Any]] = [{"is_paid": True}, {}, {"delivery_date": TUESDAY}]
+    for fields in cases:
+        assert run(shop, CreateOrder, items=items, is_handed_over=True, **fields)["delivery_date"] == ""
+    assert [run(shop, CreateOrder, items=items)["delivery_date"] for _ in range(2)] == [TUESDAY, FRIDAY]
+    run(shop, SetHoliday, first_day="2027-03-01", last_day="2027-04-30")
+    assert run(shop, CreateOrder, items=items, is_paid=True, is_handed_over=True)["status"] == "completed"
+    with pytest.raises(InvalidInputError, match="No day is available"):
+        run(shop, CreateOrder, items=items)
+
+
+def test_phone_order_can_take_a_free_place_after_the_cutoff(shop: OrderEnvironment) -> None:
+    items = [{"sku": "salt", "quantity": 1}]
+    set_days(shop, method="pick-up", capacity=1)
+    set_time(shop, "2027-03-02 08:00Z")
+    assert run(shop, CreateOrder, items=items)["delivery_date"] == FRIDAY
+    assert run(shop, CreateOrder, items=items, delivery_date=TUESDAY)["delivery_date"] == TUESDAY
+    with pytest.raises(InvalidInputError, match="not available"):
+        run(shop, CreateOrder, items=items, delivery_date=TUESDAY)
