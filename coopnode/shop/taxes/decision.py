@@ -245,10 +245,14 @@ def _reconcile_own_rate(
         return general
     if not (own_bp or is_default) and matching[0].country == table.origin.country:
         return [replace(rate, tax_bp=0) for rate in general]
+    national = [replace(rate, tax_bp=0) if rate.region else rate for rate in general]
+    is_in_state = is_at_home or situation.destination.get("region") == table.origin.region
+    if is_in_state and not (tax_class or is_default) and build_tax_fields(national).get("tax_bp") == own_bp:
+        return national  # such as GST without PST. Other provinces exempt other goods.
     is_itemized = table.origin.country in REGIONAL_TAX_COUNTRIES and any(rate.name for rate in general)
     if is_at_home and len(general) == 1 and not is_itemized:
         return _choose_home_rate(general[0], own_bp, is_default=is_default)
-    if tax_class or not _is_ordinary_rate(situation, own_bp, is_at_home=is_at_home, is_itemized=is_itemized):
+    if tax_class or not _is_ordinary_rate(situation, own_bp, is_in_state=is_in_state, is_itemized=is_itemized):
         return []
     return table.select_rates(matching, [format_tax_rate(own_bp), ""])
 
@@ -264,7 +268,7 @@ def _choose_home_rate(rate: DestinationRate, own_bp: int | str, *, is_default: b
     return [rate if is_outdated else replace(rate, tax_bp=own_bp)]
 
 
-def _is_ordinary_rate(situation: TaxSituation, own_bp: int | str, *, is_at_home: bool, is_itemized: bool) -> bool:
+def _is_ordinary_rate(situation: TaxSituation, own_bp: int | str, *, is_in_state: bool, is_itemized: bool) -> bool:
     """Return whether a product with this rate can be assumed to pay the general rows."""
     table = situation.table
     excess_bp = decode_decimal(own_bp) - decode_decimal(table.find_home_rate() or situation.default_bp or own_bp)
@@ -272,7 +276,6 @@ def _is_ordinary_rate(situation: TaxSituation, own_bp: int | str, *, is_at_home:
         # Among several taxes, nothing tells whose the difference is.
         return excess_bp == 0 if is_itemized else excess_bp >= 0
     # A default above the table suggests that a tax is missing from it.
-    is_in_state = is_at_home or situation.destination.get("region") == table.origin.region
     return not (is_itemized and is_in_state and excess_bp > 0)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from typing import cast
 
 from msgspec.structs import asdict, replace
 
@@ -14,8 +15,11 @@ from coopnode.common.money import format_tax_rate, parse_tax_rate_input
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.shipping_terms import normalize_postcode
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import get_own_records
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.catalog.records import LISTING, try_decode_record
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -161,6 +165,8 @@ def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> sc
         situation = TaxSituation(terms.vat_options, terms.tax_table, {}, is_shipped=False, default_bp=default_bp)
         home_bp = decide_tax(situation, line, {}).get("tax_bp")
         warnings += _iter_home_warnings(terms, default_bp)
+        if home_bp is not None:
+            warnings += _iter_product_warnings(tx, context, situation)
     home_percent = "" if home_bp is None else format_tax_rate(home_bp)
     return schemas.TaxTableStatus(get_publication_status(tx, context), home_percent, warnings)
 
@@ -190,6 +196,23 @@ def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Ite
         )
     if table.origin.country == "CA" and default_bp and "CA" not in table.places:
         yield Message("GST is due in every province. Add a rate for Canada as a whole, and HST where it applies.")
+
+
+def _iter_product_warnings(tx: Transaction, context: NodeContext, situation: TaxSituation) -> Iterator[Message]:
+    """Name each tax class or own rate whose products cannot be sold at the shop."""
+    examples: dict[tuple[str, object], ListingRecord] = {}
+    for key, value in get_own_records(tx, context, LISTING).items():
+        listing = cast("ListingRecord", try_decode_record(LISTING, key, value) or {})
+        if listing.keys() & {"tax_class", "tax_bp"} and "tax_category" not in listing:
+            examples.setdefault((listing.get("tax_class", ""), listing.get("tax_bp")), listing)
+    for listing in examples.values():
+        line: QuoteLine = {"tax_bp": listing["tax_bp"]} if "tax_bp" in listing else {}
+        if not decide_tax(situation, line, listing):
+            yield Message(
+                "Products such as '{title}' cannot be sold yet. Add each tax for the class '{name}', even at 0 %.",
+                title=listing["title"],
+                name=listing.get("tax_class") or format_tax_rate(listing.get("tax_bp", 0)),
+            )
 
 
 def _build_row(context: NodeContext, rate: DestinationRate) -> schemas.TaxRateRow:

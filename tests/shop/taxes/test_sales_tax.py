@@ -307,3 +307,20 @@ def test_counter_total_is_shown_without_leaving_an_order(texas: OrderEnvironment
     assert run(texas, PreviewOrder, draft=draft)["minor"] == 21_650
     assert run(texas, PreviewOrder, draft=draft | {"certificate": "01-339"})["minor"] == 20_000
     assert texas.list_orders("anna", status="all")["total"] == 0
+
+
+def test_product_with_the_rate_of_gst_pays_no_pst_in_its_own_province(columbia: OrderEnvironment) -> None:
+    assert charge(columbia, "seat bread drill", "CA V8W 1A1", "pick-up") == {"GST": 1_000, "PST": 700}
+    assert charge(columbia, "seat", "CA V8W 1A1") == charge(columbia, "seat", "CA T2P 1J9") == {"GST": 550}
+    run(columbia, SetTaxRate, destination="CA-SK", percent="6", name="PST", priority=2)
+    assert charge(columbia, "seat", "CA S4P 3Y2") is None
+    assert charge(columbia, "seat", "CA M5V 2T6") is None
+
+
+def test_table_names_a_class_until_it_has_every_tax(columbia: OrderEnvironment) -> None:
+    status = run(columbia, SetTaxRate, destination="CA", percent="5", name="GST", tax_class="clothing")
+    assert "clothing" in str(status["warnings"])
+    status = run(columbia, SetTaxRate, destination="CA-BC", percent="0", name="PST", tax_class="clothing")
+    assert {warning["values"]["name"] for warning in status["warnings"]} == {"7", "19"}, "the German flour and salt"
+    with pytest.raises(InvalidInputError, match="No tax rate fits"):
+        run(columbia, PreviewOrder, draft={"items": [{"sku": "salt", "quantity": 1}]})
