@@ -74,7 +74,8 @@ def test_sale_without_a_local_rate_is_reported(texas: OrderEnvironment) -> None:
     run(texas, SetTaxRate, destination="US-TX", percent="2", name="Austin", postcode="787", priority=2)
     year = get_day(texas, 0)[:4]
     assert f"{year}-00002" in str(run(texas, GetBookReport, period=year)["warnings"])
-    assert run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)["warnings"] == []
+    warnings = run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)["warnings"]
+    assert sorted(row["values"]["name"] for row in warnings) == ["19", "5", "7", "clothing"], "classes without rows"
     assert "local tax" not in str(run(texas, GetBookReport, period=year)["warnings"])
 
 
