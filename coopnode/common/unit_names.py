@@ -61,6 +61,11 @@ def get_unit_name(code: str) -> str:
     return get_unit_symbol(code) or code
 
 
+def get_unit_label(code: str) -> str:
+    """Return what follows a quantity, such as "kg" or "dozen": nothing for pieces or an unknown code."""
+    return get_unit_symbol(code) or (get_unit_name(code) if code in _NAMES and code != "C62" else "")
+
+
 def find_unit_code(name: str) -> str | None:
     """Reverse `get_unit_name` for a name in any language. Symbols are left to `units.find_unit`."""
     return next((code for code, names in _NAMES.items() if name in names.values()), None)

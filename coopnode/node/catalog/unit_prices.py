@@ -13,7 +13,9 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
+from coopnode.common.i18n import format_scaled
 from coopnode.common.money import format_minor
+from coopnode.common.unit_names import get_unit_label
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
 from coopnode.node.catalog.listing_views import PriceView
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
@@ -48,6 +50,18 @@ def get_measure_unit(listing: Mapping[str, Any]) -> str:
     amount = get_listing_amount(listing)
     is_measured = amount is not None and amount[0] is not BaseUnit.PIECE and listing.get("pack_milli", 1_000) == 1_000
     return unit if is_measured else ""
+
+
+def describe_sale_unit(listing: Mapping[str, Any]) -> str:
+    """Return what a quantity of a listing or quote line counts: "kg", "dozen" or "× 100 g".
+
+    The result is empty for pieces, and for a package whose title states its size.
+    """
+    label = get_unit_label(listing.get("unit", ""))
+    pack_milli = listing.get("pack_milli", 1_000)
+    if not label or pack_milli == 1_000:
+        return label
+    return "" if parse_title_amount(listing["title"].casefold()) else f"× {format_scaled(pack_milli, 3)} {label}"
 
 
 def get_quantity_step(listing: ListingDetails) -> Quantity:

@@ -8,14 +8,14 @@ from itertools import product
 
 from msgspec import Struct
 
-from coopnode.common import i18n, units
+from coopnode.common import i18n
 from coopnode.common.country_defaults import TAX_INVOICE_COUNTRIES
 from coopnode.common.i18n import _, format_day
 from coopnode.common.money import format_base_price, format_money, format_number
+from coopnode.common.unit_names import get_unit_label
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.shop.invoices import bank_details, signed_accounts, tax_ids
 from coopnode.shop.invoices.bank_accounts import AccountNumbers, list_account_rows
-from coopnode.shop.invoices.builder import PIECE_UNIT_CODE
 from coopnode.shop.invoices.models import (
     DocumentAdjustment,
     DocumentKind,
@@ -298,8 +298,7 @@ def _list_footer_items(seller: DocumentParty) -> list[str]:
 
 
 def _format_quantity(quantity: Decimal, unit: str) -> str:
-    symbol = "" if unit == PIECE_UNIT_CODE else units.get_unit_symbol(unit)
-    return f"{format_number(quantity)}\u00a0{symbol}".strip()
+    return f"{format_number(quantity)}\u00a0{get_unit_label(unit)}".strip()
 
 
 def _format_rate(document: OrderDocument, tax: DocumentTax) -> str:

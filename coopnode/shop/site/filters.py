@@ -458,6 +458,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "member_status": format_member_status,
     "next_action": order_descriptions.get_next_action_label,
     "number": format_number,
+    "sale_unit": unit_prices.describe_sale_unit,
     "measure_unit": unit_prices.get_measure_unit,
     "message": render_message,
     "without_commands": remove_commands,

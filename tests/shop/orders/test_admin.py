@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import EraseCustomerData, GetOrder
+from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData, GetOrder
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.support import order_environment
@@ -168,6 +169,30 @@ async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list
     for order in orders:
         await submit_action(anna, order, "shipment")
     assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick-list")).text
+
+
+async def test_packing_pages_say_what_a_quantity_counts(anna: AdminSession, market: OrderEnvironment) -> None:
+    goods = {"chicken": ("KGM", 1_000), "eggs": ("DZN", 1_000), "cheddar": ("GRM", 100_000)}
+    for sku, (unit, pack_milli) in goods.items():
+        listing = {"title": sku, "price_minor": 500, "currency": "EUR", "unit": unit, "pack_milli": pack_milli}
+        await anna.node.perform(rpc(AddListing), sku=sku, listing=listing)
+    order = await anna.node.perform(rpc(CreateOrder), items=[{"sku": sku, "quantity": 2} for sku in goods])
+    expected = {
+        f"{ORDERS}/pick-list": ["2 kg chicken", "2 dozen eggs", "2 × 100 g cheddar"],
+        f"{ORDERS}/delivery-list": ["2 kg chicken", "2 dozen eggs", "2 × 100 g cheddar"],
+        f"{ORDERS}/packing-slips": ["2 dozen"],
+        f"{ORDERS}/shortage?sku=chicken": ["of the 2 kg ordered"],
+        f"{ORDERS}/{order['id']}?side=seller": ["of 2 kg"],
+        f"/listing/{market.net['anna'].member_id.hex()}/eggs": ["dozen"],
+    }
+    for path, phrases in expected.items():
+        text = parse_page(await anna.get(path)).text
+        assert all(phrase in text for phrase in phrases), text
+
+
+async def test_step_returns_to_a_filter_with_special_characters(anna: AdminSession, orders: list[str]) -> None:
+    done = await anna.post_form(f"{ORDERS}/bulk/accept", order=orders[0], list="method=V%C3%A9lo+%26+van")
+    assert "?method=V%C3%A9lo+%26+van&" in done.headers["Location"]
 
 
 async def test_pick_list_marks_orders_that_await_payment(anna: AdminSession, market: OrderEnvironment) -> None:

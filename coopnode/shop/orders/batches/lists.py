@@ -9,10 +9,9 @@ from collections.abc import Iterable, Iterator
 
 from coopnode.common.money import format_amount, format_number
 from coopnode.common.text import escape_csv_formula
-from coopnode.common.units import get_unit_symbol
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
@@ -63,7 +62,9 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
         note = loading.load_note(tx, order)
         for number, quantity in iter_demand(order):
             line = order.lines[number].quoted
-            item = items.setdefault(line["sku"], schemas.PickListItem(line["sku"], line["title"], 0, []))
+            item = items.setdefault(
+                line["sku"], schemas.PickListItem(line["sku"], line["title"], 0, [], describe_sale_unit(line))
+            )
             item.quantity = decode_decimal(item.quantity + quantity)
             item.orders.append(
                 schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, quantity, day, is_unpaid, note)
@@ -159,7 +160,7 @@ def _describe_goods(order: OrderState) -> Iterator[str]:
     for number, line in enumerate(order.lines):
         quantity = line.unfulfilled + min(line.in_transit, sum(contents.get(number, 0) for contents in packed))
         if quantity and is_physical(line.quoted):
-            unit = get_unit_symbol(get_measure_unit(line.quoted)) or "×"
+            unit = describe_sale_unit(line.quoted) or "×"
             yield f"{format_number(quantity)} {unit} {line.quoted['title']}"
 
 

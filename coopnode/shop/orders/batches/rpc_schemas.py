@@ -54,6 +54,8 @@ class PickListItem(Struct):
     title: str
     quantity: Quantity
     orders: list[PickListOrder]
+    unit_label: str
+    """What the quantities count, such as "kg" or "dozen"; empty for pieces."""
 
 
 class PickList(Struct):

@@ -110,7 +110,10 @@ def show_pick_list(state: CliContext, /, **criteria: Any) -> None:
         text = f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip()
         return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
 
-    rows = [(item.quantity, item.sku, item.title, ", ".join(map(describe, item.orders))) for item in response.items]
+    rows = [
+        (f"{item.quantity} {item.unit_label}".rstrip(), item.sku, item.title, ", ".join(map(describe, item.orders)))
+        for item in response.items
+    ]
     output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")
     notes = {demand.number: demand.note for item in response.items for demand in item.orders if demand.note}
     for number, note in notes.items():

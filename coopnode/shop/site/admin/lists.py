@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from urllib.parse import parse_qsl
 
 from aiohttp import web
 from yarl import URL
@@ -38,7 +39,10 @@ def parse_selection(text: str) -> list[str]:
 def get_list_url(path: str, form: Form, **parameters: str) -> str:
     """Return the URL of the list that a form came from, whose query string is in the field `list`."""
     return str(
-        URL(path).with_query(form.get("list", "")).without_query_params("done", "changes").update_query(parameters)
+        URL(path)
+        .with_query(parse_qsl(form.get("list", ""), keep_blank_values=True))
+        .without_query_params("done", "changes")
+        .update_query(parameters)
     )
 
 
