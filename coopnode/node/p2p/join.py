@@ -461,18 +461,25 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
         if context.coop is None or context.is_member:
             continue
         text, application = context.database.read(load_application)
-        if text is None:
-            continue
-        code = invitation.parse_invitation(text)
-        for peer in _list_peers(client, code):
+        code = None if text is None else invitation.parse_invitation(text)
+        for address in context.database.read(_list_polled_addresses, context, code):
+            peer = _BootstrapPeer(client, address, context.require_coop().coop_id)
             with contain_errors():
                 try:
                     await _fetch_blocks(context, peer, host)
-                    if application is not None and not context.is_member:
+                    if code is not None and application is not None and not context.is_member:
                         await peer.submit_application(code, application)
                 except (PeerRequestError, NodeError, ProtocolError) as error:
                     log.info("Waiting for admission: %s", error)
         delay_s = min(1.5 * delay_s, 10.0)
+
+
+def _list_polled_addresses(tx: Transaction, context: NodeContext, code: InvitationCode | None) -> list[PeerAddressRow]:
+    addresses = [] if code is None else list_invitation_addresses(code)
+    if context.publisher.is_awaiting_key_vote(context.require_coop()):
+        # A restore saves where it has found the members. Our invitation can be years old, and a founder has none.
+        addresses = [address for address in tx.peers.list_addresses() if address.is_from_invitation] + addresses
+    return list({address.url: address for address in addresses}.values())
 
 
 def load_application(tx: Transaction) -> tuple[str | None, bytes | None]:

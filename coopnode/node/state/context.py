@@ -192,7 +192,10 @@ class NodeContext:
         return self.scope_resolver.resolve(self.coop, lambda: self.get_trading_names(tx))
 
     def _ingest_own_identity_log(self, tx: Transaction) -> None:
-        """Store our own key changes that reached the key file but not the database before a crash."""
+        """Store our own key changes that only the key file has, after a crash or a restore.
+
+        Those that build on a voted key are accepted only once we have the block with that vote.
+        """
         if self.coop is None:
             return
         for data in self.keys.identity_log:
@@ -360,6 +363,8 @@ class NodeContext:
             rejection = None if self.consensus.has_unapplied_block(tx) else error  # the gap is not the peer's fault
         if roster_proof is not None and not has_new_blocks:
             self._set_roster_proof(tx, roster_proof)
+        if has_new_blocks:
+            self._ingest_own_identity_log(tx)
         tx.post_commit.roster_changed |= has_new_blocks
         self.process_pending(tx)
         return rejection
