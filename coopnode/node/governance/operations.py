@@ -52,7 +52,7 @@ def second_proposal(
     if stage == "withdrawn":
         raise NodeError("This proposal has been withdrawn.")
     if stage != "proposed":
-        raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
+        raise NodeError("This proposal needs no further second. See `coopnode vote show`.")
     service.require_voting_rights(context)
     context.sign_statement(tx, statements.SECOND, {"proposal": statement.statement_id})
     context.process_pending(tx)

@@ -69,7 +69,7 @@ def test_proposal_waits_for_seconds(net: InMemoryCoop, members: dict[str, Networ
     assert "You have seconded 'Open on Mondays?'." in bert.run_ok("vote", "second", poll)
     advance_time(net, 1)
     assert anna.run_json("vote", "show", poll)["state"] == "open"
-    assert "has already started" in bert.run_failing("vote", "second", poll)
+    assert "needs no further second" in bert.run_failing("vote", "second", poll)
 
 
 def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:

@@ -288,7 +288,7 @@ def _print_result(result: RestoreResult, target: DataDirectory, notes: Sequence[
     output.print_findings([describe_missing_period(*result.missing_period_ms)])
     output.print_lines((*map(str, result.notes), *problems))
     if problems:
-        output.print_line("If they turn out to have later orders, the node asks you to add them.")
+        output.print_line("If a member turns out to hold later orders, the node asks you to add them.")
     if result.previous_path is not None:
         output.print_line(
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."

@@ -114,7 +114,10 @@ def replace_sheet(state: CliContext, sheet: Path | None) -> None:
         restart_node(state.data_dir, running)
     output.exit_if_json(result)
     output.print_line()
-    output.print_line("Your shop keeps its data. This sheet opens its backups from now on, unless members refuse it.")
+    output.print_line(
+        "Your shop keeps its data, but this sheet restores it only once it has taken effect. Until then, regularly "
+        "copy your stopped node's data directory."
+    )
     output.print_line(result.notice)
     if result.claim is not None:
         print_rekey_instructions(result.claim)

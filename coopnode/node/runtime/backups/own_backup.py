@@ -79,9 +79,12 @@ def rehearse_restore(context: NodeContext, request: VerifyRecoverySheet) -> Shee
         return SheetTestResult(branches[0].time_ms, branches[0].order_count, places, reader.downloader.problems)
 
     seed = keystore.parse_recovery_key(request.recovery_key)
-    if not keystore.is_current_recovery_key(context.keys, seed) and not keystore.is_pending_recovery_key(
-        context.keys, seed
-    ):
+    if keystore.is_pending_recovery_key(context.keys, seed):
+        raise InvalidInputError(
+            "Your new sheet restores the shop only once it has taken effect. Until then, regularly copy your stopped "
+            "node's data directory."
+        ).for_field("recovery_key")
+    if not keystore.is_current_recovery_key(context.keys, seed):
         raise InvalidInputError(
             "This is not your current recovery key. If you cannot find the latest sheet, run `coopnode recover "
             "--lost-sheet`."
