@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from itertools import chain
+from itertools import chain, islice
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
@@ -121,6 +121,11 @@ def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> d
     rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(_own_stream(context, collection), collection))
     rows |= tx.pending_edits.get_collection_edits(collection)
     return {key: value for key, value in sorted(rows.items()) if value is not None}
+
+
+def sample_own_records(tx: Transaction, context: NodeContext, collection: str, limit: int) -> dict[bytes, bytes]:
+    """Return at most *limit* of this member's published records. They are in hash order, so the sample is fair."""
+    return dict(islice(tx.catalogs.iter_records(_own_stream(context, collection), collection), limit))
 
 
 def load_own_records(

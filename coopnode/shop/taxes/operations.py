@@ -15,7 +15,7 @@ from coopnode.common.money import format_tax_rate, parse_tax_rate_input
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.shipping_terms import normalize_postcode
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.own_records import get_own_records
+from coopnode.node.state.own_records import sample_own_records
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -33,6 +33,8 @@ from coopnode.shop.taxes.held_orders import resume_held_orders
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES, DestinationRate, format_place
 
 EXPIRY_NOTICE_MS = 14 * DAY_MS
+MAX_CHECKED_PRODUCTS = 2_000
+"""Checkouts wait while the table is saved, so only a sample of a larger catalog is checked against it."""
 
 
 def set_tax_rate(tx: Transaction, context: NodeContext, request: schemas.SetTaxRate) -> schemas.TaxTableStatus:
@@ -201,7 +203,7 @@ def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Ite
 def _iter_product_warnings(tx: Transaction, context: NodeContext, situation: TaxSituation) -> Iterator[Message]:
     """Name each tax class or own rate whose products cannot be sold at the shop."""
     examples: dict[tuple[str, object], ListingRecord] = {}
-    for key, value in get_own_records(tx, context, LISTING).items():
+    for key, value in sample_own_records(tx, context, LISTING, MAX_CHECKED_PRODUCTS).items():
         listing = cast("ListingRecord", try_decode_record(LISTING, key, value) or {})
         if listing.keys() & {"tax_class", "tax_bp"} and "tax_category" not in listing:
             examples.setdefault((listing.get("tax_class", ""), listing.get("tax_bp")), listing)
