@@ -45,7 +45,7 @@ from coopnode.shop.invoices.settings import (
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.orders import addresses, loading, sending
 from coopnode.shop.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
-from coopnode.shop.payments.methods import find_withheld_offer, is_suspect_account
+from coopnode.shop.payments.methods import find_transfer_account, find_withheld_offer, is_suspect_account
 from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.payments.status import get_method_kind, is_counter_sale, is_invoiced_monthly
 
@@ -375,7 +375,7 @@ def _get_payment_fields(
     issuer: schemas.InvoiceIssuer,
     now_ms: int,
 ) -> Json:
-    """Return the due date and account: those of the payment method that the buyer chose, or else of the settings."""
+    """Return the due date and account: those of the chosen payment method, the settings, or else another method."""
     method = order.payment_method or {"kind": PaymentKind.INVOICE}
     # A buyer who was to pay at pickup and gets an unpaid invoice pays it like any other.
     is_on_terms = method["kind"] in (PaymentKind.INVOICE, PaymentKind.PICKUP)
@@ -390,6 +390,8 @@ def _get_payment_fields(
     own = AccountNumbers.of(settings)
     if own and not account and (is_on_terms or get_method_kind(method) == PaymentKind.TRANSFER.value):
         account = signed_accounts.build_account(settings.account_holder or issuer.name or "-", own)
+    if is_on_terms and not account:
+        account = find_transfer_account(tx, context, order)
     if not account:
         return fields
     if reference := (order.quote or {}).get("payment_reference"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
+from fractions import Fraction
 from itertools import product
 
 from msgspec import Struct
@@ -13,6 +14,7 @@ from coopnode.common.country_defaults import TAX_INVOICE_COUNTRIES
 from coopnode.common.i18n import _, format_day
 from coopnode.common.money import format_base_price, format_money, format_number
 from coopnode.common.unit_names import get_unit_label
+from coopnode.protocol.decimals import ExactNumber, round_half_up, round_to_places
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.shop.invoices import bank_details, signed_accounts, tax_ids
 from coopnode.shop.invoices.bank_accounts import AccountNumbers, list_account_rows
@@ -24,6 +26,7 @@ from coopnode.shop.invoices.models import (
     DocumentTax,
     Invoice,
     ItemizedTax,
+    LineAmounts,
     OrderDocument,
     PaymentMeans,
 )
@@ -191,16 +194,13 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
     if document.kind is DocumentKind.CONFIRMATION and line.quantity != line.ordered:
         quantity += " " + _("of {number}", number=format_number(line.ordered))
     note = ""
-    if amounts.discount_minor and is_net:
-        discount = format_money(amounts.discount_minor, currency)
-        note = _("{amount} off: {reason}", amount=discount, reason=amounts.discount_reason)
-    elif amounts.discount_minor:
-        regular = format_base_price(amounts.quoted_list_price_minor, currency, amounts.base_quantity)
+    if amounts.discount_minor:
+        regular_minor = amounts.net_price_minor if is_net else amounts.quoted_list_price_minor
+        regular = format_base_price(regular_minor, currency, amounts.base_quantity)
         note = _("regular price {price}: {reason}", price=regular, reason=amounts.discount_reason)
     note = "; ".join(filter(None, (line.note, note)))
-    price_minor, amount_minor = (
-        (amounts.net_price_minor, amounts.net_minor) if is_net else (amounts.quoted_price_minor, amounts.quoted_minor)
-    )
+    price_minor = _get_charged_net_price(amounts, line.quantity) if is_net else amounts.quoted_price_minor
+    amount_minor = amounts.net_minor if is_net else amounts.quoted_minor
     price = format_base_price(price_minor, currency, amounts.base_quantity, is_exact=True)
     return ItemRow(
         line.title,
@@ -208,6 +208,17 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
         line.sku,
         note,
     )
+
+
+def _get_charged_net_price(amounts: LineAmounts, quantity: Decimal) -> ExactNumber:
+    """Return the net unit price after the line's discount, with enough decimals to multiply out to its amount."""
+    if not (amounts.discount_minor and quantity > 0 and amounts.base_quantity > 0):
+        return amounts.net_price_minor
+    if not amounts.tax_included:
+        return amounts.quoted_price_minor
+    units = Fraction(quantity) / amounts.base_quantity
+    prices = [round_to_places(amounts.net_minor / units, places) for places in (0, 2, 4, 6)]
+    return next((price for price in prices if round_half_up(Fraction(price) * units) == amounts.net_minor), prices[-1])
 
 
 def _iter_totals(document: OrderDocument, is_net: bool) -> Iterator[TotalRow]:

@@ -25,7 +25,7 @@ from coopnode.protocol.catalog.records import POLICY, decode_record
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import events, payments
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
+from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -279,6 +279,16 @@ def find_withheld_offer(tx: Transaction, context: NodeContext, order: OrderState
         if not _has_paused_details(tx, offer := build_offer(tx, context, method)):
             return offer
     return None
+
+
+def find_transfer_account(tx: Transaction, context: NodeContext, order: OrderState) -> PayeeAccount:
+    """Return the first confirmed account that an order's buyer could pay into by transfer; {} if there is none."""
+    is_guest = is_guest_party(order.buyer)
+    methods = filter_methods(load_payment_methods(tx), order.currency, is_guest=is_guest, can_collect=False)
+    for method in methods:
+        if account := signed_accounts.read_account(build_confirmed_offer(tx, context, method)):
+            return account
+    return {}
 
 
 def is_suspect_account(tx: Transaction, order: OrderState, identifier: str) -> bool:
