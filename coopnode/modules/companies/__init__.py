@@ -36,6 +36,7 @@ MODULE = Module(
     entry_panels=["account_tabs", "quick_order"],
     subcommands={"guest companies": "cli:list_companies", "guest close-company": "cli:close_company"},
     slots={
+        "company_purchase": "The summary of a company's purchase, for its requester and approvers.",
         "company_tabs": "The tabs of a company's account, for its users.",
         "company_admin_tabs": "The tabs of a company's account, for its administrators.",
     },

@@ -25,6 +25,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers import saved_details
@@ -243,7 +244,13 @@ def decide_purchase(
     if status is PurchaseStatus.ORDERED:
         return _send_orders(tx, context, access.company, purchase)
     tx.table(CompanyTable).save_purchase(purchase)
+    purchase_declined.run(tx, context, purchase)
     return purchase
+
+
+@Hook
+def purchase_declined(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> None:
+    """React to a company's request that an approver has rejected or its requester has withdrawn."""
 
 
 def can_view(access: CompanyAccess, purchase: PurchaseRow) -> bool:

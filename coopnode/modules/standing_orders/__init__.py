@@ -31,10 +31,11 @@ MODULE = Module(
             "list_obligations",
             "list_tasks",
         ],
+        "service": ["purchase_declined"],
         "privacy": ["build_privacy_fact"],
     },
     routes={"account_pages": ["/account/standing-orders"]},
-    panels=["checkout_actions", "checkout_status"],
+    panels=["checkout_actions", "checkout_status", "company_purchase"],
     entry_panels=[
         "account_tabs",
         "checkout_actions",

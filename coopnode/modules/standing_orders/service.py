@@ -18,7 +18,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies import users
-from coopnode.modules.companies.tables import CompanyRole, CompanyTable
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
@@ -131,6 +131,13 @@ def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: byt
         standing.problem = problem
         models.save_standing_order(tx, context, standing)
         models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
+
+
+@purchases.purchase_declined.implement
+def purchase_declined(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> None:
+    """Pause the standing order that began with this request. Declining a later request only skips its date."""
+    problem = Message("Its first order was rejected or withdrawn.")
+    pause_standing_order(tx, context, models.get_standing_id(purchase.cart_id), problem)
 
 
 def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:

@@ -113,3 +113,17 @@ async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> No
     assert "€15.00" in page.text
     assert hidden_fields(page)["add"] == f"{mill}:10:w1"
     assert "1 of 1 quoted" in (await ada.page(f"{PATH}/rfqs")).text
+
+
+async def test_approver_sees_that_a_request_repeats(shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    await rita.post("/cart/checkout", await open_checkout(rita) | {"repeat": "2"})
+    path = f"{PATH}/orders/1"
+    assert "Every 2 weeks" in (await ada.page(path)).text
+    await ada.submit(path, decision="rejected")
+    assert "Every 2 weeks" not in (await ada.page(path)).text
+
+
+async def test_spend_says_that_it_omits_phone_orders(shop: RunningNode) -> None:
+    ada, _rita = await set_up_company(shop)
+    assert "Phone and counter orders are not included" in (await ada.page(f"{PATH}/spend")).text

@@ -406,3 +406,20 @@ def test_sellers_holiday_skips_a_date_without_pausing(site: Site) -> None:
     for moment in ("2027-03-29 14:00Z", "2027-04-04 12:00Z", "2027-04-05 14:00Z"):
         site.run_at(moment)
     assert [day for _status, _total, day in site.list_sales()] == ["2027-03-23", "2027-04-06"]
+
+
+@pytest.mark.parametrize(("email", "status"), [(ABE, PurchaseStatus.REJECTED), (RITA, PurchaseStatus.WITHDRAWN)])
+def test_only_declining_the_first_request_pauses(site: Site, email: str, status: PurchaseStatus) -> None:
+    company = site.company
+    first = company.buy_flour(RITA, 5)
+    site.user_id = company.user_ids[RITA]
+    company.act(operations.repeat_checkout, first.cart_id, CreateStandingOrder(""), site.user_id)
+    assert site.run_at("2027-03-27 09:00Z"), "the next order has been announced"
+    company.decide(email, first, status)
+    assert [notice[:2] for notice in site.run_at("2027-03-27 10:00Z")] == [(RITA, "Your standing order was paused")]
+    assert site.view().is_paused
+    site.change("resume")
+    site.run_at("2027-03-27 11:00Z")
+    site.run_at("2027-03-29 06:00Z")
+    company.decide(email, replace(first, number=2), status)
+    assert (site.view().is_paused, site.list_sales()) == (False, [])

@@ -99,6 +99,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             yield {
                 "seller_name": catalog.get_member_name(draft.seller),
                 "limit": draft.price_limit,
+                "delivery_date": draft.delivery_date,
                 "current": current,
                 "lines": [
                     (sku, offered.get(sku) or (terms.get_listing(sku) or {}).get("title", sku), quantity)
