@@ -81,9 +81,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _create_details_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the form for the details of a new customer, or of one that the seller has added."""
-        customer_id = request.match_info.get("customer")
-        customer = await admin.execute(request, schemas.GetCustomer(customer_id)) if customer_id else None
-        saved = to_form_values(customer.entered_details) if customer and customer.entered_details else {}
+        if "customer" not in request.match_info:
+            return {"customer": None}
+        customer = await admin.execute(request, schemas.GetCustomer(request.match_info["customer"]))
+        saved = to_form_values(customer.entered_details) if customer.entered_details else {}
         return {"customer": customer, "form": form or saved}
 
     async def save(request: web.Request, form: Form) -> web.StreamResponse:
