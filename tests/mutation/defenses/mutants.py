@@ -1069,7 +1069,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "protocol/treasury/test_sales.py::test_fee_accrues_without_the_sellers_help",
         ),
         (
-            " and not order.dispute",
+            " and not order.is_billing_suspended",
             "",
             "protocol/treasury/test_sales.py::test_statement_bills_only_delivered_and_undisputed_orders",
         ),
@@ -1151,7 +1151,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/shop/orders/customer_accounts.py",
         (
-            " and terms.home == get_party_member_id(order.buyer)",
+            " if terms.home == get_party_member_id(order.buyer) else None",
             "",
             "modules/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
         ),
