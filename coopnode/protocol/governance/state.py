@@ -403,15 +403,13 @@ class CoopState:
 
     def meets_criterion(self, member_id: bytes, criterion: str, now_ms: int) -> bool:
         """Return whether the member has enough unexpired attestations from active members for a criterion."""
-        needed = max(1, parameters.get_int_parameter(self.policy, "attesters"))
+        needed = parameters.get_int_parameter(self.policy, "attesters")
+        if self.rules_version >= 2:  # Otherwise a co-op with fewer voters than that could never grow.
+            needed = min(needed, len(self.active))
         attestations = self.attested.get((member_id, criterion), ())
-        return (
-            sum(
-                attestation.until_ms > now_ms and self.is_active(attestation.attester_id)
-                for attestation in attestations
-            )
-            >= needed
-        )
+        return sum(
+            attestation.until_ms > now_ms and self.is_active(attestation.attester_id) for attestation in attestations
+        ) >= max(1, needed)
 
     @cached_property
     def objections(self) -> dict[bytes, bytes]:

@@ -107,7 +107,9 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     needed = (
         0
         if is_appeal or is_interim or is_own_key or proposal["effect"]["kind"] == "grant_vote"
-        else min(state.get_number("seconders"), len(state.active()) - 1)
+        else min(
+            state.get_number("seconders"), len(state.active()) // 2 if "rules" in poll else len(state.active()) - 1
+        )
     )
     require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_action")
     state.polls[proposal["id"]] = poll

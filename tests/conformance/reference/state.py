@@ -436,6 +436,8 @@ class ReferenceState:
     def meets_criterion(self, member: bytes, criterion: str) -> bool:
         authors = self.attested.get((member, criterion), {})
         attesters = [item for item, until in authors.items() if until > self.time_ms and self.is_active(item)]
+        if self.get_number("rules_version") >= 2 and attesters and len(attesters) == len(self.active()):
+            return True
         return len(attesters) >= self.get_number("attesters")
 
     def record_identity(self, member: bytes, encoded: list[bytes]) -> None:

@@ -310,6 +310,14 @@ def build_admission_vectors() -> list[Vector]:
         make_admit_action(good),
         fixture=with_attestations(("anna", 1), ("fred", 9)),
     )
+    for name, attesters, version, expect in (
+        ("attested by all under version 1", COOP.names, 1, "criteria_unmet"),
+        ("attested by all under version 2", COOP.names, 2, "ok"),
+        ("attested by all but one", COOP.names[1:], 2, "criteria_unmet"),
+    ):
+        attested = with_attestations(*((attester, 1) for attester in attesters))
+        fixture = attested.with_policy(attesters=10, rules_version=version)
+        add_case(name, "the policy asks for more than there are", expect, admit_with(proof), fixture=fixture)
     return vectors
 
 

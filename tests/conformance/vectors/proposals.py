@@ -146,6 +146,11 @@ def build_opening_vectors() -> list[Vector]:
         fixture=needs_seconds,
     )
     everybody = BASE_STATE.with_policy(seconders=20)
+    half = [make_second(good, name) for name in ("bert", "cleo")]
+    version_2 = everybody.with_policy(rules_version=2)
+    add_case("seconded by half", "too few under version 1", "bad_action", good, *half, fixture=everybody)
+    add_case("seconded by half under version 2", "a majority with the proposer", "ok", good, *half, fixture=version_2)
+    add_case("seconded by less than half", "no majority", "bad_action", good, half[0], fixture=version_2)
     add_case(
         "seconded by all others",
         "no more are there",

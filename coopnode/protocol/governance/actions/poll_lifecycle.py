@@ -107,7 +107,7 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
 
 
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
-    """Return how many members must second a proposal, at most all other active members.
+    """Return how many members must second a proposal.
 
     Appeals, objections to a newcomer, interim holds and own key requests need none.
     """
@@ -115,7 +115,9 @@ def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
         return 0
     if proposal.effect["kind"] in ("appeal", "grant_vote") or holds.is_interim(proposal.effect):
         return 0
-    return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
+    # With the proposer, half are a majority. Asking for more gives a veto to the subject, or to whoever is away.
+    limit = len(state.active) // 2 if state.rules_version >= 2 else len(state.active) - 1
+    return min(parameters.get_int_parameter(state.policy, "seconders"), limit)
 
 
 def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
