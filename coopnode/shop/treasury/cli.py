@@ -144,7 +144,7 @@ def set_node_cost(state: CliContext, amount: str, *, currency: str, description:
     """Report your node's monthly cost; 0 removes the report."""
     response = state.execute(rpc_schemas.SetNodeCost(amount=amount, currency=currency, description=description))
     message = "Saved. Only members can see it."
-    if not amount.strip("0., "):
+    if not any(int(char) for char in amount if char.isdecimal()):
         message = "Your cost report was removed."
     output.print_published(response, message)
 

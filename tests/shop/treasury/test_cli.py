@@ -90,3 +90,8 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, tmp_path: Path, mo
     (number,) = member.run_json("bill", "issue", reference, "--tax=25", *party)["numbers"]
     member.invoke("bill", "export", number, str(file := tmp_path / "bill.pdf"))
     assert "25 % tax on €1.60 €0.40" in " ".join(pypdf.PdfReader(file).pages[0].extract_text().split())
+
+
+@pytest.mark.parametrize("amount", ["0", "0 EUR", "€0.00"])
+def test_zero_cost_is_reported_as_removed(member: NodeCli, amount: str) -> None:
+    assert "was removed" in member.invoke("treasury", "set-cost", amount).stdout
