@@ -407,9 +407,10 @@ class CoopState:
         if self.rules_version >= 2:  # Otherwise a co-op with fewer voters than that could never grow.
             needed = min(needed, len(self.active))
         attestations = self.attested.get((member_id, criterion), ())
-        return sum(
+        valid_count = sum(
             attestation.until_ms > now_ms and self.is_active(attestation.attester_id) for attestation in attestations
-        ) >= max(1, needed)
+        )
+        return valid_count >= max(1, needed)
 
     @cached_property
     def objections(self) -> dict[bytes, bytes]:
