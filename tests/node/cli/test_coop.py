@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.node.cli.commands.coop import CHARTERS
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
+from coopnode.protocol.governance.parameters import get_criteria
 from tests.support.cli_runner import NodeCli
 from tests.support.members import InMemoryCoop
 from tests.support.network_runner import NetworkCliRunner, create_cli_runners
@@ -34,6 +35,22 @@ def test_create_coop_with_charter(tmp_path_factory: pytest.TempPathFactory, char
     assert CHARTERS[charter] in member.invoke("coop", "create", "Valley", "--charter", charter).stdout
     seconders = next(parameter for parameter in member.run_json("policy")["policy"] if parameter["name"] == "seconders")
     assert seconders["value"] == CHARTER_PRESETS[charter].policy.get("seconders", 0)
+
+
+@pytest.mark.parametrize("charter", ["worker", "retail", "food"])
+def test_founder_alone_can_admit_the_second_member(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, charter: str
+) -> None:
+    preset = CHARTER_PRESETS[charter]
+    monkeypatch.setitem(CHARTER_PRESETS, "fast", preset)
+    net.templates = None
+    [anna] = create_cli_runners(net, monkeypatch, "anna")
+    net.create_member("bert")
+    net.join("bert", net.create_invitation("anna"))
+    for criterion in get_criteria(preset.policy):
+        anna.run_ok("coop", "attest", net["bert"].member_id.hex(), criterion)
+    advance_time(net, 5)
+    assert "2 members" in anna.run_ok("coop", "roster")
 
 
 def test_unknown_charter_is_rejected(tmp_path_factory: pytest.TempPathFactory) -> None:
