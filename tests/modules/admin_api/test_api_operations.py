@@ -258,3 +258,17 @@ async def test_one_query_selects_orders_for_lists_and_bulk_actions(market: Order
         result = await shop.json("POST /order-actions", {"action": "ship", "orders": [flour, salt]})
     assert [order["id"] for order in result["updated"]] == [flour]
     assert [(order["id"], order["reason"]) for order in result["skipped"]] == [(salt, "Accept it first.")]
+
+
+async def test_bulk_credit_corrects_every_invoice(market: OrderEnvironment) -> None:
+    address = {"street": "Lime Street 2", "postcode": "10115", "city": "Berlin", "country": "DE"}
+    order = market.buy(("flour", 3))
+    async with serve_shop(market) as shop:
+        await shop.json(f"POST /orders/{order}/accept", {})
+        for _ in range(3):
+            await shop.json(
+                f"POST /orders/{order}/invoices", {"lines": [{"line": 0, "quantity": 1}], "billing_address": address}
+            )
+        await shop.json(f"POST /orders/{order}/cancel", {"lines": [{"line": 0, "quantity": 2}]})
+        await shop.json("POST /order-actions", {"action": "credit", "orders": [order]})
+        assert len((await shop.json(f"GET /orders/{order}"))["credit_notes"]) == 2

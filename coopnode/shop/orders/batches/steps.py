@@ -14,6 +14,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
+from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -210,6 +211,14 @@ def _invoice(sale: BulkSale) -> None:
     sale.send(OrderEventKind.INVOICE)
 
 
+def _credit(sale: BulkSale) -> None:
+    """Issue all credit notes that are due. Each corrects only one invoice."""
+    sale.send(OrderEventKind.CREDIT_NOTE)
+    for _invoice_left in sale.order.invoices[1:]:
+        if list_invoices_to_credit(operations.load_order(sale.tx, sale.thread_id)):
+            sale.send(OrderEventKind.CREDIT_NOTE)
+
+
 def _require_acceptance(order: OrderState) -> None:
     if order.status is OrderStatus.ORDERED:
         raise InvalidInputError("Accept it first.")
@@ -242,6 +251,6 @@ STEPS: dict[BulkStep, Callable[[BulkSale], None]] = {
     BulkStep.MOVE: _move,
     BulkStep.CANCEL: _cancel,
     BulkStep.RECEIVE_RETURN: lambda sale: sale.send(OrderEventKind.RECEIVE_RETURN),
-    BulkStep.CREDIT: lambda sale: sale.send(OrderEventKind.CREDIT_NOTE),
+    BulkStep.CREDIT: _credit,
     BulkStep.REFUND: _refund,
 }
