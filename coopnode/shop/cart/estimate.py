@@ -30,8 +30,10 @@ from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBo
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import (
     OrderTotal,
+    TaxCategory,
     compute_line_amount,
     compute_total,
+    get_tax_rate,
     is_deposit,
     list_quoted_lines,
 )
@@ -219,6 +221,9 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
         taxes=build_taxes(total, currency) if estimate.can_be_ordered else (),
+        has_unknown_tax=any(
+            get_tax_rate(row.quoted).category is TaxCategory.UNKNOWN for row in estimate.lines if row.quoted
+        ),
         tax_depends_on=estimate.tax_depends_on,
         exemption_reason=estimate.exemption_reason,
         discount_key=estimate.discount_key.hex(),

@@ -119,6 +119,9 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]
     taxes: tuple[TaxSchema, ...] = ()
+    has_unknown_tax: Annotated[
+        bool, describe_field("An item has no tax rate for this address. The order may wait, and its total may rise.")
+    ] = False
     tax_depends_on: Annotated[
         tuple[str, ...], describe_field("Which of `region` and `postcode` the seller's tax depends on in this country.")
     ] = ()

@@ -25,8 +25,9 @@ from coopnode.protocol.orders.events import (
     ShippingKind,
 )
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
+from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders.automatic_texts import NOT_PAID, TEST_PAYMENT
+from coopnode.shop.orders.automatic_texts import MISSING_TAX, NOT_PAID, TEST_PAYMENT
 from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
 from coopnode.shop.shipping.order_days import get_delivery_day
 
@@ -288,6 +289,16 @@ def is_invoiced_monthly(order: OrderState) -> bool:
     return is_on_account(order) and bool((order.payment_method or {}).get("monthly_invoice"))
 
 
+def is_held_for_tax(order: OrderState) -> bool:
+    """Return whether the seller has said that the total still lacks its tax, so that it is too early to pay."""
+    comments = iter_events(order, OrderEventKind.COMMENT)
+    return (
+        order.status is OrderStatus.ORDERED
+        and any(get_tax_rate(line.quoted).category is TaxCategory.UNKNOWN for line in order.lines)
+        and any(event.side is OrderSide.SELLER and event.body.get("text") == MISSING_TAX for event in comments)
+    )
+
+
 def get_amount_due_minor(order: OrderState) -> int:
     """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
     if get_payment_status(order) not in OPEN_STATUSES:
@@ -327,7 +338,7 @@ def has_test_payment(order: OrderState) -> bool:
 
 def get_link_request(order: OrderState) -> OrderEvent | None:
     """Return the buyer's event that still awaits a payment link, if any."""
-    if get_payment_kind(order) is not PaymentKind.STRIPE:
+    if get_payment_kind(order) is not PaymentKind.STRIPE or is_held_for_tax(order):
         return None
     *_, last = iter_events(
         order, OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK, OrderEventKind.PAYMENT_LINK

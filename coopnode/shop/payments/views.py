@@ -28,7 +28,7 @@ LINK_DELAY_MS = 30_000
 
 def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
-    amount_minor = status.get_amount_due_minor(order)
+    amount_minor = 0 if status.is_held_for_tax(order) else status.get_amount_due_minor(order)
     due_ms = status.get_due_ms(order)
     method = order.payment_method or {}
     account = get_payee_account(order)

@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.rpc_schemas import SetProfile
@@ -16,7 +17,7 @@ from coopnode.node.state.hooks import node_started
 from coopnode.node.state.shop_country import INVOICE_SETTINGS_KEY
 from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out, list_checkout_orders
-from coopnode.shop.cart.estimate import estimate_cart
+from coopnode.shop.cart.estimate import build_seller_cart, estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import buyer_automation, customers
@@ -62,6 +63,29 @@ def test_order_without_a_rate_waits_and_is_quoted_again(texas: OrderEnvironment)
     run(texas, SetTaxRate, destination="US-WA", percent="10", postcode="981", name="Seattle")
     requoted = texas.view_order("bert", seattle["id"])
     assert (requoted["status"], requoted["taxes"][0]["name"]) == ("quoted", "Seattle")
+    texas.send_event("bert", seattle["id"], "place_order", quote=bytes.fromhex(requoted["quote"]["id"]))
+    assert texas.view_order("bert", seattle["id"])["payment"]["amount_due"]["minor"] == 12_100
+
+
+@pytest.mark.parametrize(
+    ("sku", "postcode", "is_held"),
+    [
+        ("drill", "75201", True),
+        ("coat", "77002", True),
+        ("drill", "98101", True),
+        ("drill", "97201", False),
+        ("bread", "77002", False),
+    ],
+)
+def test_total_without_its_tax_is_marked_and_not_yet_payable(
+    texas: OrderEnvironment, sku: str, postcode: str, is_held: bool
+) -> None:
+    site = texas.net["bert"].context
+    cart = ShoppingCart((CartItem(texas.net["anna"].member_id, sku, 1),), {})
+    [part] = site.write(estimate_cart, site, cart, {"country": "US", "postcode": postcode})
+    assert site.write(lambda tx: build_seller_cart(part, CatalogReader(tx, site))).has_unknown_tax == is_held
+    order = texas.view_order("bert", buy(texas, sku, f"US {postcode}")["id"])
+    assert (order["payment"]["amount_due"] is None) == is_held
 
 
 def test_british_shop_keeps_reduced_rates_and_exports_without_vat(env: OrderEnvironment) -> None:
