@@ -85,7 +85,7 @@ def start_joint_payment(
             is_route=bool(draft.stops),
         )
         for draft in drafts
-        if (limit := draft.price_limit) is not None
+        if (limit := draft.price_limit) is not None and limit.max_total_minor >= 0
     ]
     if len(parts) < len(drafts):
         return None

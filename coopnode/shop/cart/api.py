@@ -18,6 +18,7 @@ from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import build_destination, create_checkout_service, to_seller_order
@@ -25,7 +26,9 @@ from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDER
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.retries import identify_checkout
 from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.schemas import BuyerOrderSchema, OrderEventRequest
+from coopnode.shop.orders.views import build_optional_price, build_taxes
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.payments.transfer_download import respond_with_transfer_file
@@ -106,9 +109,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         catalog.require_coop(node)
 
         def build(tx: Transaction) -> list[CheckoutOrderView]:
-            return cart_checkout.build_checkout_views(
+            views = cart_checkout.build_checkout_views(
                 tx, node.context, node.open_catalog(tx), access_token, guests_only=True
             )
+            return [_include_selected_shipping(tx, view) for view in views]
 
         views = await node.read(build)
         # Keep only the fields in the API schema; the web pages use more.
@@ -128,3 +132,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(ORDER_EVENT, post_order_event)
     yield from bind_operation(TRANSFER_FILE, get_transfer_file)
+
+
+def _include_selected_shipping(tx: Transaction, view: CheckoutOrderView) -> CheckoutOrderView:
+    """Give a quote the total that `place_order` agrees to. The pages show one beside each shipping method instead."""
+    if view.status != "quoted" or view.quote is None or view.quote.selected_method is None:
+        return view
+    quote = load_order(tx, bytes.fromhex(view.id)).quote
+    assert quote is not None, "its view has one"
+    total = compute_quote_total(quote, view.quote.selected_method)
+    return msgspec.structs.replace(
+        view, total=build_optional_price(total.total_minor, view.currency), taxes=build_taxes(total, view.currency)
+    )

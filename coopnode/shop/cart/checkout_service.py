@@ -227,9 +227,10 @@ def build_destination(country: str, location: SearchLocation | None) -> dict[str
 
 def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     """Convert one order of a checkout request to the internal format."""
-    price_limit = None
+    collector = bytes.fromhex(order.collector) if order.collector else None
+    # No quote meets a negative limit, which only keeps the buyer's choice of shipping.
+    price_limit = PriceLimit(-1, "", order.shipping_method) if order.shipping_method and not collector else None
     if order.max_total is not None:
-        collector = bytes.fromhex(order.collector) if order.collector else None
         price_limit = PriceLimit(
             order.max_total.minor,
             order.max_total.currency,

@@ -213,7 +213,7 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     discounts: tuple[OrderDiscountSchema, ...]
     quote: QuoteSchema | None
     pending_amendment: Annotated[AmendmentSchema | None, describe_field("A change that needs the buyer's consent.")]
-    total: Annotated[PriceSchema | None, describe_field("Null until there is a quote.")]
+    total: Annotated[PriceSchema | None, describe_field("With the selected shipping, if any. Null until quoted.")]
     balance_due: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
     payment: OrderPaymentSchema
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]

@@ -223,3 +223,22 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, (
         "the member sees it on the order page"
     )
+
+
+@pytest.mark.parametrize("limit", [None, {"minor": 400, "currency": "EUR"}])
+@pytest.mark.parametrize(("method", "total_minor"), [("van", 980), ("express", 1_380), ("pick-up", 480)])
+async def test_quote_shows_the_total_that_is_charged(
+    shop: RunningNode, limit: Any, method: str, total_minor: int
+) -> None:
+    for name, fee_minor in (("van", 500), ("express", 900)):
+        await shop.perform(rpc(SetShippingMethod), name=name, fee_minor=fee_minor, currency="EUR")
+    members = await member_ids(shop)
+    address = {"street": "Lime Street 2", "postcode": "10115", "city": "Berlin", "country": "DE"}
+    body = checkout_body(members[MILL], "w1", 3, max_total=limit, shipping_method=method)
+    body |= {"shipping_address": address, "customer": {"name": "Gil", "email": "gil@example.org"}}
+    result = await post_json(shop, "checkout", body)
+    [quoted] = result["orders"]
+    event = {"order": quoted["id"], "action": "place_order", "data": {"quote": quoted["quote"]["id"]}}
+    [placed] = (await post_json(shop, f"orders/{result['access_token']}", event))["orders"]
+    assert quoted["total"]["minor"] == placed["total"]["minor"] == total_minor
+    assert quoted["taxes"] == placed["taxes"]

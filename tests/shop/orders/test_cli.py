@@ -226,3 +226,12 @@ def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp
     assert anna.run_json("books", "export", str(file), "2020-Q2")["warnings"] == []
     assert "1,2020-05-31,payment,,2027-00001,bert,assets:money:cash,9.50,EUR" in file.read_text()
     assert "Enter a period" in anna.run_failing("books", "show", "2027-13")
+
+
+def test_quote_without_a_limit_keeps_the_shipping_method(market: OrderEnvironment) -> None:
+    bert = open_offline_cli(market.net, "bert")
+    order = bert.run_json("order", "buy", "anna", "flour=2", "--shipping", "pick-up")
+    market.net.start("bert")
+    market.post.deliver_all()
+    quote = market.view_order("bert", order["id"])["quote"]
+    assert quote["shipping_methods"][quote["selected_method"]]["name"] == "pick-up"

@@ -217,7 +217,8 @@ def buy_items(
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
     customer = parse_customer_options(details)
-    price_limit = None
+    # No quote meets a negative limit, which only keeps the choice of shipping.
+    price_limit = rpc_schemas.OrderPriceLimit(-1, "", shipping_method) if shipping_method else None
     if max_total is not None:
         currency = currency or state.load_config().currency
         price_limit = rpc_schemas.OrderPriceLimit(
