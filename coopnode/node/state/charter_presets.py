@@ -62,7 +62,7 @@ CHARTER_PRESETS: Mapping[str, CharterPreset] = {
             **_BASE_POLICY,
             "fee_bp": 200,
             "seconders": 2,
-            "attesters": 1,  # The founder is the only one who can attest for the second member.
+            "attesters": 2,
             "criterion_local": "Does this member grow, make or process at least half of what they sell within 100 km?",
             "criterion_sustainable": "Would you buy this member's products, knowing how they are made?",
         },
