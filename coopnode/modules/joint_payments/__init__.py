@@ -8,6 +8,7 @@ from coopnode.common.i18n import Message
 
 NOBODY_COLLECTS = Message("You can no longer pay in person. Contact this shop to arrange the payment.")
 NOT_PLACED = Message("This order was not confirmed in time. You get back whatever you have paid for it.")
+REFUND_CONFIRMED = Message("The shop has confirmed that a refund is due.")
 
 MODULE = Module(
     __name__,
@@ -26,7 +27,7 @@ MODULE = Module(
         "hooks": ["list_obligations", "list_retained_records", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
-    order_texts=[NOBODY_COLLECTS, NOT_PLACED],
+    order_texts=[NOBODY_COLLECTS, NOT_PLACED, REFUND_CONFIRMED],
     panels=["order_payment"],
     entry_panels=["payment_settings"],
     collections=["collecting"],

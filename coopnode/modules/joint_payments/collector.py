@@ -17,6 +17,7 @@ from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry, noti
 from coopnode.modules.joint_payments.receipts import (
     PaymentShare,
     find_oldest_funds,
+    get_unconfirmed_minor,
     list_given_receipts,
     plan_late_refund,
     plan_receipt,
@@ -122,22 +123,21 @@ def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState,
 
     def keep_advance(row: CoveredOrder) -> CoveredOrder:
         """Money that has gone on to one seller cannot pay another, so its refund waits until the rest is paid."""
-        claim_minor = row.share.claim_minor + get_advance_minor(row)
-        return row._replace(share=row.share._replace(claim_minor=claim_minor))
+        claim_minor = row.share.claim_minor + row.share.advance_minor
+        return row._replace(share=row.share._replace(claim_minor=claim_minor, advance_minor=0))
 
     return list(map(keep_advance, covered))
 
 
-def get_advance_minor(row: CoveredOrder) -> int:
+def _get_advance_minor(order: OrderState, claim_minor: int) -> int:
     """Return how much of an order's refund the collector would pay with their own money.
 
     Only what was collected for it this month secures the refund. Earlier statements are paid out whatever happens
     later, and the seller's other orders may be refunded too.
     """
-    order = row.order
     if get_party_member_id(order.seller) == get_party_member_id(order.buyer):
         return 0
-    return max(0, order.collected_minor - row.share.claim_minor - get_held_minor(order))
+    return max(get_unconfirmed_minor(order), order.collected_minor - claim_minor - get_held_minor(order))
 
 
 def _iter_covered_orders(
@@ -155,7 +155,7 @@ def _iter_covered_orders(
             share = share._replace(takes_receipts=False)
         if changes[row.thread_id.hex()] >= MAX_PRICE_CHANGES // len(rows):
             # The receipt is the one figure that the seller cannot choose. They settle the rest with the buyer.
-            share = share._replace(claim_minor=share.receipt_minor)
+            share = share._replace(claim_minor=share.receipt_minor, advance_minor=0)
         yield CoveredOrder(row.thread_id, order, share)
 
 
@@ -177,6 +177,12 @@ def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Mess
     if payment.reported_paid_minor > payment.paid_minor:
         amount = format_money(payment.reported_paid_minor, payment.currency)
         return Message("The customer reported a payment of {amount}.", amount=amount)
+    missing_minor = sum(row.share.receipt_minor for row in covered) - (payment.paid_minor - payment.refunded_minor)
+    if missing_minor > 0:
+        return Message(
+            "The orders count {amount} as paid that you do not have. Ask the buyer to pay, or the sellers to cancel.",
+            amount=format_money(missing_minor, payment.currency),
+        )
     has_fallen_back = payment.payment_method["name"] != (covered[0].order.request or {})["joint_payment"]["method"]
     own_orders = (row.order for row in covered if row.order.seller == payment.seller and not get_carrier_id(row.order))
     if has_fallen_back or (status.is_paid_in_person(payment) and any(map(status.have_goods_left, own_orders))):
@@ -195,6 +201,7 @@ def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentS
             takes_receipts=True,
             released_minor=order.released_minor,
             added_minor=max(0, claim_minor - (order.placement or {})["total_minor"]),
+            advance_minor=_get_advance_minor(order, claim_minor),
         )
     is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
     is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)

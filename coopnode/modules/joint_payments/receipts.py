@@ -8,9 +8,12 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.collecting import get_collectible_minor
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
-from coopnode.shop.payments.status import get_receipt_id, iter_events
+from coopnode.protocol.orders.reducer import reduce_order
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.payments.status import get_receipt_id, is_through_other_site, iter_events
 
 MAX_BACKDATING_MS = 366 * DAY_MS
 
@@ -35,6 +38,13 @@ class PaymentShare(NamedTuple):
     released_minor: int = 0
     added_minor: int = 0
     """The part of the claim that came after the order was placed, such as by a final weight."""
+    advance_minor: int = 0
+    """The part of the refund that the collector would pay at their own risk."""
+
+    @property
+    def secured_minor(self) -> int:
+        """The rest of the refund."""
+        return max(0, self.receipt_minor - self.claim_minor - self.advance_minor)
 
     @property
     def unpaid_placed_minor(self) -> int:
@@ -65,19 +75,31 @@ def get_paid_ms(order: OrderState, event: OrderEvent) -> int:
     return min(max(event.body["paid_ms"], earliest_ms), sent_ms)
 
 
+def get_unconfirmed_minor(order: OrderState) -> int:
+    """Return how much of a refund rests on events that the seller has not answered, and could undo by shipping."""
+    collectible_minor = get_collectible_minor(order)
+    if order.collected_minor <= collectible_minor or not is_through_other_site(order):
+        return 0
+    last = max(index for index, event in enumerate(order.history) if event.side is OrderSide.SELLER)
+    confirmed = reduce_order([event.message for event in order.history[: last + 1]])
+    return max(0, min(order.collected_minor, get_collectible_minor(confirmed)) - collectible_minor)
+
+
 def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
     """Return the index of the order that gets the next receipt and its total, or None if all are up to date.
 
     Money pays the orders in turn, and only then what was added to them. An overpaid order is reduced only as far as the
     buyer has got the money back, or owes it for another order, because until then they keep their claim against its
-    seller.
+    seller. A refund counts as an advance only beyond all that is secured.
     """
     free_minor = held_minor - sum(share.receipt_minor for share in shares)
     missing_minor = sum(max(0, share.claim_minor - share.receipt_minor) for share in shares) - free_minor
     spare_minor = max(0, free_minor - sum(share.unpaid_placed_minor for share in shares))
+    advanced_minor = max(0, missing_minor - sum(share.secured_minor for share in shares if share.takes_receipts))
     for index, share in enumerate(shares):
-        if share.takes_receipts and share.receipt_minor > share.claim_minor and missing_minor > 0:
-            return index, max(share.claim_minor, share.receipt_minor - missing_minor)
+        refunded_minor = min(missing_minor, share.secured_minor + min(share.advance_minor, advanced_minor))
+        if share.takes_receipts and refunded_minor > 0:
+            return index, share.receipt_minor - refunded_minor
         available_minor = min(free_minor, share.unpaid_placed_minor + spare_minor)
         if share.takes_receipts and share.receipt_minor < share.claim_minor and available_minor > 0:
             return index, min(share.claim_minor, share.receipt_minor + available_minor)

@@ -7,19 +7,22 @@ from contextlib import suppress
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
-from coopnode.modules.joint_payments import licenses
+from coopnode.modules.joint_payments import REFUND_CONFIRMED, licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.receipts import list_receipts
+from coopnode.modules.joint_payments.receipts import get_unconfirmed_minor, list_receipts
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.events import PaymentKind
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
 from coopnode.shop.orders import hooks
+from coopnode.shop.orders.amendments.repricing import reprice_after_cancellation
+from coopnode.shop.orders.sending import send_event
 from coopnode.shop.payments import joint, recording, status
 from coopnode.shop.payments.references import derive_payment_reference
 
@@ -95,4 +98,16 @@ def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
             else:
                 recording.record_refund(local.mailbox, local.thread_id, transaction, keep_price=True)
             return True
-    return False
+    return _confirm_refund(local)
+
+
+def _confirm_refund(local: hooks.LocalOrder) -> bool:
+    """Answer a buyer's cancellation, unless new prices will. Any answer makes it final for the collector."""
+    if not get_unconfirmed_minor(local.order) or reprice_after_cancellation(local.mailbox, local.order):
+        return False
+    body = {"event": OrderEventKind.COMMENT.value, "text": REFUND_CONFIRMED.id}
+    try:
+        send_event(local.mailbox, local.order, local.side, body)
+    except ProtocolError:  # The thread is full.
+        return False
+    return True

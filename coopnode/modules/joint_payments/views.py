@@ -9,12 +9,8 @@ from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.collector import (
-    CoveredOrder,
-    find_follow_up,
-    get_advance_minor,
-    list_covered_orders,
-)
+from coopnode.modules.joint_payments.collector import CoveredOrder, find_follow_up, list_covered_orders
+from coopnode.modules.joint_payments.receipts import get_unconfirmed_minor
 from coopnode.modules.joint_payments.rpc_schemas import CollectingAccountView, CoveredOrderView, JointPaymentView
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -95,10 +91,20 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
 
 def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[CoveredOrder]) -> Iterator[str]:
     for row in covered:
-        if advance_minor := get_advance_minor(row):
+        if not row.share.advance_minor:
+            continue
+        amount = format_money(row.share.advance_minor, row.order.currency)
+        name = CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller))
+        if get_unconfirmed_minor(row.order):
+            yield _(
+                "Keep {amount} of this refund until {name} is online, because the goods may have been shipped.",
+                amount=amount,
+                name=name,
+            )
+        else:
             yield _(
                 "You no longer hold {amount} of this refund. Either ask {name} to refund the buyer, or advance it at "
                 "your own risk until their next statement.",
-                amount=format_money(advance_minor, row.order.currency),
-                name=CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller)),
+                amount=amount,
+                name=name,
             )

@@ -243,7 +243,8 @@ def _has_replied_to_dispute(order: OrderState) -> bool:
     for event in reversed(order.history):
         if event.reason is None and event.kind is OrderEventKind.DISPUTE:
             return False
-        if event.reason is None and event.side is OrderSide.SELLER and event.kind is OrderEventKind.COMMENT:
+        is_reply = event.reason is None and event.side is OrderSide.SELLER and event.kind is OrderEventKind.COMMENT
+        if is_reply and event.body.get("text") not in automatic_texts.AUTOMATIC_MESSAGES:
             return True
     return False
 

@@ -445,6 +445,74 @@ def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_th
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-02")["withheld"]["minor"] == 1_190
 
 
+@pytest.mark.parametrize(("other", "is_remitted"), [("bert", False), ("bert", True), ("cara", True)])
+def test_partial_refund_is_no_advance(coop: CollectingCoop, other: str, is_remitted: bool) -> None:
+    cart = coop.check_out(anna=1, **{other: 1})
+    coop.import_transfer(cart, 2_380)
+    if is_remitted:
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    else:
+        set_time(coop.env, "2028-01-05T09:00Z")
+    for order in cart.orders.values():
+        send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    assert coop.list_statuses(cart) == ["refund_due", "refunded"]
+    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
+    assert coop.get_balance(cart) == 0
+
+
+@pytest.mark.parametrize("kind", [OrderEventKind.CANCEL, OrderEventKind.WITHDRAW])
+@pytest.mark.parametrize("has_shipped", [False, True])
+def test_refund_waits_for_the_sellers_answer(coop: CollectingCoop, kind: OrderEventKind, has_shipped: bool) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.env.net.offline.add("anna")
+    send_as_buyer(coop, cart, cart.orders["anna"], kind)
+    with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna is online"):
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    if has_shipped:
+        coop.env.send_event("anna", cart.orders["anna"], "shipment")
+    coop.switch_on("anna")
+    if not has_shipped:
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
+
+
+def test_unanswered_cancellation_pays_no_other_order(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 1_190)
+    coop.env.net.offline.add("anna")
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.CANCEL)
+    assert coop.list_statuses(cart)[1] == "unpaid"
+    coop.switch_on("anna")
+    assert coop.list_statuses(cart)[1] == "paid"
+
+
+def test_confirming_a_refund_does_not_answer_a_complaint(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    order = cart.orders["anna"]
+    coop.env.send_event("anna", order, "shipment", lines=[[0, 1]])
+    dispute = {"kind": OrderEventKind.DISPUTE, "fields": {"text": "Dented"}}
+    coop.env.post.execute("bert", checkout.submit_buyer_event, access_token=cart.token, thread_id=order, **dispute)
+    send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
+    assert coop.env.view_order("anna", order)["next_action"] == "comment"
+
+
+def test_reversed_transfer_is_followed_up_until_its_orders_are_canceled(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    payment_id = bytes.fromhex(coop.view_as_buyer(cart.token)[0].joint_payment.id)
+    reversal = recording.ReportedTransaction("1", -2_380, "EUR", "transfer")
+    coop.env.post.execute(
+        "bert", lambda tx, context: recording.record_payment(MessageBox(tx, context), payment_id, reversal)
+    )
+    for name, order in cart.orders.items():
+        assert list_tasks(coop) == ["Joint payments to follow up"]
+        coop.env.send_event(name, order, "cancel")
+    assert (list_tasks(coop), coop.get_debt("anna")) == ([], 0)
+
+
 def test_one_orders_money_does_not_secure_anothers_refund(coop: CollectingCoop) -> None:
     carts = []
     for day in ("2027-12-02", "2028-01-05"):
