@@ -43,7 +43,6 @@ def test_founder_alone_can_admit_the_second_member(
 ) -> None:
     preset = CHARTER_PRESETS[charter]
     monkeypatch.setitem(CHARTER_PRESETS, "fast", preset)
-    net.templates = None
     [anna] = create_cli_runners(net, monkeypatch, "anna")
     net.create_member("bert")
     net.join("bert", net.create_invitation("anna"))
