@@ -193,7 +193,7 @@ def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Mess
 
 
 def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
-    if order.is_collected and (order.number or order.status is OrderStatus.ORDERED):
+    if order.is_collected and (order.number or order.status is OrderStatus.ORDERED or get_unconfirmed_minor(order)):
         claim_minor = get_collectible_minor(order)
         return PaymentShare(
             claim_minor,

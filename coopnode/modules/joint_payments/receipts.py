@@ -12,7 +12,7 @@ from coopnode.protocol.orders.collecting import get_collectible_minor
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.reducer import reduce_order
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.payments.status import get_receipt_id, is_through_other_site, iter_events
 
 MAX_BACKDATING_MS = 366 * DAY_MS
@@ -78,10 +78,12 @@ def get_paid_ms(order: OrderState, event: OrderEvent) -> int:
 def get_unconfirmed_minor(order: OrderState) -> int:
     """Return how much of a refund rests on events that the seller has not answered, and could undo by shipping."""
     collectible_minor = get_collectible_minor(order)
-    if order.collected_minor <= collectible_minor or not is_through_other_site(order):
+    if order.receipt_minor <= collectible_minor or not is_through_other_site(order):
         return 0
     last = max(index for index, event in enumerate(order.history) if event.side is OrderSide.SELLER)
     confirmed = reduce_order([event.message for event in order.history[: last + 1]])
+    if confirmed.status in (OrderStatus.QUOTED, OrderStatus.ORDERED) and order.status is OrderStatus.CANCELED:
+        return order.receipt_minor  # The seller may have accepted it too.
     return max(0, min(order.collected_minor, get_collectible_minor(confirmed)) - collectible_minor)
 
 

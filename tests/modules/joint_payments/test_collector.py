@@ -478,6 +478,26 @@ def test_refund_waits_for_the_sellers_answer(coop: CollectingCoop, kind: OrderEv
     assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
 
 
+@pytest.mark.parametrize("has_shipped", [False, True])
+def test_refund_of_an_unaccepted_order_waits_too(coop: CollectingCoop, has_shipped: bool) -> None:
+    anna = coop.env.net["anna"].context
+    anna.config = replace(anna.config, auto_accept_orders=False)
+    cart = coop.check_out(anna=1, bert=1)
+    order = cart.orders["anna"]
+    coop.import_transfer(cart, 2_380)
+    coop.env.net.offline.add("anna")
+    send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
+    with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna is online"):
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    if has_shipped:
+        coop.env.send_event("anna", order, "accept")
+        coop.env.send_event("anna", order, "shipment")
+    coop.switch_on("anna")
+    if not has_shipped:
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
+
+
 def test_unanswered_cancellation_pays_no_other_order(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=1, bert=1)
     coop.import_transfer(cart, 1_190)
