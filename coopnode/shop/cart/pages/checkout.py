@@ -258,6 +258,8 @@ class _CheckoutPage:
                     order,
                     payment_method=review.get_payment_method(form, index, order),
                     note=form.get(f"note_{order.member}", ""),
+                    # Without a total, the buyer chooses on the quote's page, and extensions expect no price limit.
+                    shipping_method=order.shipping_method if order.max_total else "",
                 )
             )
             for index, order in enumerate(review.build_orders())
