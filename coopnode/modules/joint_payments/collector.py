@@ -44,6 +44,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
+from coopnode.shop.orders.guest_quotas import count_partial_cancellations
 from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.shop.orders.loading import get_carrier_id, reduce_thread
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
@@ -151,11 +152,18 @@ def _iter_covered_orders(
             continue
         order = advance_month(order, now_ms)
         share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
-        if thread.has_gaps or thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE:
+        is_full = thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE
+        if thread.has_gaps or is_full:
             share = share._replace(takes_receipts=False)
-        if changes[row.thread_id.hex()] >= MAX_PRICE_CHANGES // len(rows):
+        # The buyer's cancellations, and the new prices that may answer each, have their own quota.
+        seller_changes = changes[row.thread_id.hex()] - 2 * count_partial_cancellations(order)
+        if is_full or seller_changes >= MAX_PRICE_CHANGES // len(rows):
             # The receipt is the one figure that the seller cannot choose. They settle the rest with the buyer.
-            share = share._replace(claim_minor=share.receipt_minor, advance_minor=0)
+            share = share._replace(
+                claim_minor=share.receipt_minor,
+                advance_minor=0,
+                is_left_to_seller=share.claim_minor != share.receipt_minor,
+            )
         yield CoveredOrder(row.thread_id, order, share)
 
 
@@ -171,7 +179,9 @@ def _count_price_changes(payment: OrderState) -> Counter[str]:
 
 
 def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Message | None:
-    """Return why the collector has to look after an open payment, or None if they can wait for it."""
+    """Return why the collector has to look after a payment, or None if they can wait for it."""
+    if any(row.share.is_left_to_seller for row in covered):
+        return Message("An order has changed too often. Ask its seller to settle the rest with the buyer directly.")
     if payment.payment_method is None or payment.balance_due_minor <= 0 or not covered:
         return None
     if payment.reported_paid_minor > payment.paid_minor:

@@ -40,6 +40,8 @@ class PaymentShare(NamedTuple):
     """The part of the claim that came after the order was placed, such as by a final weight."""
     advance_minor: int = 0
     """The part of the refund that the collector would pay at their own risk."""
+    is_left_to_seller: bool = False
+    """Whether something is due, either way, that the claim no longer includes."""
 
     @property
     def secured_minor(self) -> int:

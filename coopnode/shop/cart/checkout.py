@@ -50,6 +50,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.automatic_texts import ERASURE_REQUEST
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import OrderView
@@ -63,6 +64,7 @@ ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
 """The buyer's events that agree to a price."""
 _REPEATABLE_EVENTS = (
+    OrderEventKind.CLOSE_DISPUTE,
     OrderEventKind.COMMENT,
     OrderEventKind.DISPUTE,
     OrderEventKind.REPORT_PAYMENT,
@@ -407,7 +409,9 @@ def submit_buyer_event(
     # A joint payment is reported only in full, so that nobody can use up its messages.
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK or (kind is OrderEventKind.REPORT_PAYMENT and not fields):
         payable_id = get_payable_id(tx, context, access_token, thread_id, guests_only=guests_only)
-        check_turn(order_operations.load_order(tx, payable_id))
+        payable = order_operations.load_order(tx, payable_id)
+        check_guest_quota(tx, hash_access_token(access_token), payable, kind, fields)
+        check_turn(payable)
         order_operations.send_order_event(mailbox, payable_id, OrderSide.BUYER, kind, fields)
         return
     row = get_checkout_order(tx, context, access_token, thread_id, guests_only=guests_only)
@@ -427,12 +431,13 @@ def submit_buyer_event(
         return
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
+    order = order_operations.load_order(tx, row.thread_id)
+    check_guest_quota(tx, row.cart_id, order, kind, fields)
     if kind in _REPEATABLE_EVENTS:
-        check_turn(order_operations.load_order(tx, row.thread_id))
+        check_turn(order)
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
-        placement = order_operations.load_order(tx, row.thread_id).placement
-        if placement is not None and placement["quote"] == fields["quote"]:  # double submission
+        if order.placement is not None and order.placement["quote"] == fields["quote"]:  # double submission
             return
     order_operations.send_order_event(
         mailbox, row.thread_id, OrderSide.BUYER, kind, fields, detach_text=row.side == GUEST_SIDE

@@ -30,6 +30,7 @@ from coopnode.shop.legal.rpc_schemas import WithdrawalView
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders import loading, sending
+from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 RECEIPT_EVENT_PREFIX = "withdrawal_receipt:"
@@ -96,6 +97,7 @@ def submit_withdrawal(
         raise InvalidInputError("Enter your name.").for_field("name")
     email = parse_email(email)
     body: dict[str, Any] = {"event": OrderEventKind.WITHDRAW.value} | ({"lines": lines} if lines is not None else {})
+    check_guest_quota(mailbox.tx, row.cart_id, order, OrderEventKind.WITHDRAW, body)
     private = {"name": name} | ({"email": email} if email else {})
     with sending.checking_input():
         events.validate_private_fields(private)
