@@ -154,7 +154,8 @@ def _iter_covered_orders(
         share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
         is_full = thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE
         if thread.has_gaps or is_full:
-            share = share._replace(takes_receipts=False)
+            # Only a receipt charges a refund to the seller.
+            share = share._replace(takes_receipts=False, advance_minor=share.advance_minor + share.secured_minor)
         # The buyer's cancellations, and the new prices that may answer each, have their own quota.
         seller_changes = changes[row.thread_id.hex()] - 2 * count_partial_cancellations(order)
         if is_full or seller_changes >= MAX_PRICE_CHANGES // len(rows):

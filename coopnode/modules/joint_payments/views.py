@@ -95,7 +95,7 @@ def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[
             continue
         amount = format_money(row.share.advance_minor, row.order.currency)
         name = CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller))
-        if get_unconfirmed_minor(row.order):
+        if get_unconfirmed_minor(row.order) or not row.share.takes_receipts:
             yield _(
                 "Keep {amount} of this refund until {name} is online, because the goods may have been shipped.",
                 amount=amount,

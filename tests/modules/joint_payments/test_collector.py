@@ -13,7 +13,7 @@ from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
 from coopnode.node.inventory.rpc_schemas import SetStock
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
@@ -737,3 +737,18 @@ def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None
     set_time(coop.env, "2028-02-05T09:00Z")
     with pytest.raises(InvalidInputError, match=r"€10\.00 is on an earlier statement"):
         coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="10", repayment=True)
+
+
+def test_refund_is_an_advance_while_the_seller_withholds_a_message(
+    coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    has_gaps = property(lambda thread: thread.first_message.thread_id.hex() == cart.orders["anna"])
+    with monkeypatch.context() as patch:
+        patch.setattr(MessageThread, "has_gaps", has_gaps)
+        with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna"):
+            coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (0, 0)
