@@ -125,6 +125,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "customer.list": {"status": "approved", "query": "b"},
     "customer.move": {"customer": "bert", "site": "bert", "is_confirmed": True},
     "customer.show": {"customer": "bert"},
+    "customer.save": {"details": {"name": "Cafe", "phone": "0761 123", "vat_id": ""}, "customer": ""},
     "customer.set": {
         "customer": "bert",
         "status": "approved",
