@@ -34,7 +34,7 @@ async def test_application_terms_and_monthly_invoice(page: Page, shop: RunningNo
     await page.get_by_label("Currency").select_option("EUR")
     await page.get_by_label("One invoice a month").check()
     await page.get_by_role("button", name="Approve").click()
-    await expect(page.get_by_text("The customer has been notified")).to_be_visible()
+    await expect(page.get_by_role("button", name="Suspend account")).to_be_visible()
     for reference in ("K-17", "K-18"):
         await ada.post("/cart/checkout", await open_checkout(ada) | {"purchase_order_number": reference})
     for order in (await shop.node.execute(ListOrders())).orders:
