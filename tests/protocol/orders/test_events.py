@@ -73,6 +73,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "email_by_seller": True,
         "emails_buyer": True,
         "entered_by_seller": True,
+        "trade_account": bytes(32),
         "legal": [["terms", "de", bytes(32)]],
         "guest": True,
         "joint_payment": JOINT_PAYMENT | {"due_days": 7},
@@ -133,6 +134,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "rfq_lines": [["rye", 0]],
         "unavailable": [["salt", "sold_out"]],
         "on_statement": True,
+        "binding_receipt": True,
         "block": 7,
         "payment_methods": [
             {
