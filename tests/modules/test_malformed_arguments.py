@@ -87,7 +87,7 @@ INVOICE_SETTING_NAMES = (
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "joint_payment.license": {"member": "bert", "limit": "100", "currency": "EUR", "advance_only": True},
     **{f"joint_payment.{name}": {"member": "bert"} for name in ("revoke", "accept", "stop")},
-    **{f"joint_payment.{name}": {"reference": "RF18"} for name in ("show", "record", "refund")},
+    **{f"joint_payment.{name}": {"reference": "RF18"} for name in ("show", "record", "refund", "apply_refund")},
     "joint_payment.list": {"query": "bert", "page": 1},
     "joint_payment.received": {"member": "bert", "amount": "1", "currency": "EUR", "date": "", "repayment": False},
     "shipping.list": {},

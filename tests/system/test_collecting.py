@@ -63,6 +63,7 @@ class CollectingHistory:
         steps: list[tuple[str, dict[str, Any], int]] = [
             *((action, {"lines": [[0, 1]]}, 0) for action in ("cancel", "shipment", "receive_return")),
             ("refund", {"amount_minor": 150}, 0),
+            ("refund", {"amount_minor": 1_190}, 0),
             ("refund", {"amount_minor": 100, "method": "cash"}, -100),
             ("confirm_payment", {"amount_minor": 300, "method": "cash"}, 300),
         ]
@@ -103,6 +104,8 @@ def test_random_history(tmp_path: Path, seed: int) -> None:
         for cart in 2 * history.carts:  # A payment can make an order exceed the limit, and is then due back.
             if balance_minor := coop.get_balance(cart):
                 history.move(cart, balance_minor)
+            if coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["releasable"]["minor"]:
+                coop.run("bert", schemas.ApplyJointRefund, reference=cart.reference)
         assert history.succeeded.total() > 25
         assert all(coop.get_debt(name) <= 10_000 for name in SELLERS)
 

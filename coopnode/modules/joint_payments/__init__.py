@@ -8,7 +8,6 @@ from coopnode.common.i18n import Message
 
 NOBODY_COLLECTS = Message("You can no longer pay in person. Contact this shop to arrange the payment.")
 NOT_PLACED = Message("This order was not confirmed in time. You get back whatever you have paid for it.")
-REFUND_CONFIRMED = Message("The shop has confirmed that a refund is due.")
 
 MODULE = Module(
     __name__,
@@ -21,13 +20,13 @@ MODULE = Module(
     hooks={
         "checkout": ["offer_joint_payment", "start_joint_payment"],
         "collector": ["advance_joint_payment", "advance_order"],
-        "seller": ["quote_collection", "require_receipt", "take_over_sale"],
+        "seller": ["quote_collection", "require_funds", "take_over_sale"],
         "books": ["list_ledger_entries", "order_changed"],
         "licenses": ["list_destinations"],
         "hooks": ["list_obligations", "list_retained_records", "list_tasks"],
     },
     order_fields=["buyer:joint_payment", "seller:collected"],
-    order_texts=[NOBODY_COLLECTS, NOT_PLACED, REFUND_CONFIRMED],
+    order_texts=[NOBODY_COLLECTS, NOT_PLACED],
     panels=["order_payment"],
     entry_panels=["payment_settings"],
     collections=["collecting"],

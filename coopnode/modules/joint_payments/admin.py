@@ -42,3 +42,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield detail.route(schemas.GetJointPayment)
     yield detail.action("/record", schemas.RecordJointPayment, SAVED, refill=False)
     yield detail.action("/refund", schemas.RefundJointPayment, SAVED, refill=False)
+    yield detail.action("/apply-refund", schemas.ApplyJointRefund, SAVED, refill=False)

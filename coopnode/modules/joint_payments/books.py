@@ -6,7 +6,8 @@
 | Receipt              | Joint payments held to Co-op clearing        | Co-op clearing to Receivables        |
 | Statement, or sooner | Co-op clearing to Bank                       | Bank to Co-op clearing               |
 
-A receipt reaches its seller's books as a payment of the order, so it needs no entry from here.
+A refund through the collector reverses a receipt. Both reach the seller's books as payments of the order, and so need
+no entry from here.
 """
 
 from __future__ import annotations
@@ -14,7 +15,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from functools import partial
-from itertools import accumulate
 
 from msgspec.structs import replace
 
@@ -31,9 +31,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import to_month
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.orders.collecting import get_collectible_minor
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.ledger import hooks as ledger_hooks
 from coopnode.shop.ledger.accounts import Account
@@ -54,16 +53,13 @@ def order_changed(tx: Transaction, local: hooks.LocalOrder, row: OrderRow, previ
     currency = (order.request or {})["joint_payment"]["currency"]
     account = CollectingAccount(get_party_member_id(order.seller), get_party_member_id(order.buyer), currency)
     is_expected = is_licensed and row.payment_status in status.OPEN_STATUSES
-    unpaid_minor = get_collectible_minor(order) - order.collected_minor if is_expected else 0
-    if is_licensed:  # Otherwise a collector could free the limit by claiming a refund that the seller has paid.
-        unpaid_minor += max(0, order.refunded_minor - order.paid_minor)
     tx.table(CollectingTable).save_order(
         CollectedOrderRow(
             local.thread_id,
             payment_id,
             *account,
             created_at_ms=order.history[0].message.sent_at_ms,
-            unpaid_minor=unpaid_minor,
+            unpaid_minor=receipts.get_unpaid_minor(order) if is_expected else 0,
             collected_minor=order.collected_minor,
             remitted_minor=order.remitted_minor,
         )
@@ -73,30 +69,19 @@ def order_changed(tx: Transaction, local: hooks.LocalOrder, row: OrderRow, previ
 
 
 def _iter_amounts(thread_id: bytes, order: OrderState, account: CollectingAccount) -> Iterator[CollectedAmountRow]:
-    """Yield the receipts and remittances of an accepted order, each with the month of its statement."""
-    times_ms = list(accumulate((event.message.sent_at_ms for event in order.history), max))
-    accepted = order.history.index(next(status.iter_events(order, OrderEventKind.ACCEPT)))
-
-    def build(kind: str, event: OrderEvent, amount_minor: int) -> CollectedAmountRow:
-        billed_ms = times_ms[max(accepted, order.history.index(event))]  # as in treasury.md, section 1
-        return CollectedAmountRow(
+    """Yield what an accepted order adds to the collector's debt, each with the month of its statement."""
+    for change in receipts.iter_debt_changes(order):
+        yield CollectedAmountRow(
             thread_id,
-            event.message.message_id.hex()[:16],
-            kind,
+            change.event.message.message_id.hex()[:16],
+            tables.REMITTANCE if change.is_between_members else tables.RECEIPT,
             *account,
             number=order.number,
-            amount_minor=amount_minor,
-            paid_ms=receipts.get_paid_ms(order, event),
-            sent_ms=billed_ms,
-            month=to_month(billed_ms),
+            amount_minor=change.amount_minor,
+            paid_ms=receipts.get_paid_ms(order, change.event),
+            sent_ms=change.billed_ms,
+            month=to_month(change.billed_ms),
         )
-
-    for receipt in receipts.list_receipts(order):
-        yield build(tables.RECEIPT, receipt.event, receipt.amount_minor)
-    for event in status.iter_events(order, OrderEventKind.CONFIRM_REMITTANCE):
-        yield build(tables.REMITTANCE, event, -event.body["amount_minor"])
-    for event in status.iter_events(order, OrderEventKind.CONFIRM_REPAYMENT):
-        yield build(tables.REMITTANCE, event, event.body["amount_minor"])
 
 
 def index_payment(tx: Transaction, payment_id: bytes, payment: OrderState, *, needs_follow_up: bool) -> None:

@@ -64,6 +64,8 @@ def _print_payment(view: schemas.JointPaymentView) -> None:
     output.print_lines(view.advances)
     if view.follow_up:
         output.print_line(view.follow_up)
+    if view.releasable.minor:
+        output.print_line(f"To apply it: coopnode payment joint apply-refund {view.joint.payment.reference}")
     if view.stripe and view.stripe.pending_refund:
         output.print_line(f"Stripe is refunding {view.stripe.pending_refund.text}.")
     if view.is_incomplete:
@@ -100,6 +102,9 @@ add_operation(
 )
 add_operation(
     joint, schemas.RefundJointPayment, _print_payment, f"coopnode payment joint refund {_REFERENCE}", broadcast=True
+)
+add_operation(
+    joint, schemas.ApplyJointRefund, _print_payment, f"coopnode payment joint apply-refund {_REFERENCE}", broadcast=True
 )
 add_operation(
     joint,

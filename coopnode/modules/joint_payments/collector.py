@@ -17,21 +17,22 @@ from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry, noti
 from coopnode.modules.joint_payments.receipts import (
     PaymentShare,
     find_oldest_funds,
-    get_unconfirmed_minor,
-    list_given_receipts,
-    plan_late_refund,
+    get_paid_ms,
+    get_reserved_minor,
+    get_unpaid_minor,
+    iter_debt_changes,
     plan_receipt,
 )
 from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread, load_thread
 from coopnode.node.state import suspect_threads
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment, QuoteLine, select_fields
-from coopnode.protocol.orders.collecting import advance_month, get_collectible_minor, get_held_minor
 from coopnode.protocol.orders.events import (
     MAX_RECEIPT_TRANSACTIONS,
     ORDER_MESSAGE_KIND,
@@ -44,7 +45,6 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
-from coopnode.shop.orders.guest_quotas import count_partial_cancellations
 from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.shop.orders.loading import get_carrier_id, reduce_thread
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
@@ -53,8 +53,6 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import joint, methods, providers, revocation, status, views
 from coopnode.shop.payments.references import derive_payment_reference
 
-MAX_PRICE_CHANGES = 200
-"""Shared equally among a payment's orders, so that no seller can use up the messages that record the money."""
 _IN_PERSON_KINDS = frozenset({status.DOOR, PaymentKind.PICKUP.value})
 
 
@@ -90,7 +88,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     """Index a joint payment, and take the next step that its orders and its money call for."""
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
-    covered = list_covered_orders(tx, payment_id, payment, mailbox.context.env.now_ms())
+    covered = list_covered_orders(tx, payment_id)
     notifications.notify_buyer(tx, mailbox.context, payment, {row.thread_id: row.order for row in covered})
     books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
@@ -110,88 +108,98 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     with suppress(ProtocolError):  # A full thread must not hold up the others' receipts.
         if expiry.cancel_next_expired(mailbox, payment_id, (row.order for row in covered if row.share.claim_minor)):
             return
-    if not _forward_report(mailbox, payment, covered):
-        _send_receipt(mailbox, payment, covered)
+    for order, event in _iter_order_events(payment, covered):
+        if _try_send(mailbox, order, OrderSide.BUYER, event):
+            return
 
 
-def list_covered_orders(tx: Transaction, payment_id: bytes, payment: OrderState, now_ms: int) -> list[CoveredOrder]:
+def list_covered_orders(tx: Transaction, payment_id: bytes) -> list[CoveredOrder]:
     """Return a joint payment's orders in the sequence in which they are paid, except those that were erased."""
-    covered = list(_iter_covered_orders(tx, payment_id, payment, now_ms))
-    free_minor = payment.paid_minor - payment.refunded_minor - sum(row.share.receipt_minor for row in covered)
-    unpaid_minor = sum(max(0, row.share.claim_minor - row.share.receipt_minor) for row in covered)
-    if unpaid_minor <= max(0, free_minor):
-        return covered
-
-    def keep_advance(row: CoveredOrder) -> CoveredOrder:
-        """Money that has gone on to one seller cannot pay another, so its refund waits until the rest is paid."""
-        claim_minor = row.share.claim_minor + row.share.advance_minor
-        return row._replace(share=row.share._replace(claim_minor=claim_minor, advance_minor=0))
-
-    return list(map(keep_advance, covered))
+    covered = []
+    for row in tx.table(CollectingTable).list_by_payment(payment_id):
+        thread = load_thread(tx, row.thread_id)
+        if (order := reduce_thread(thread)) is not None:
+            share = _get_share(tx, thread, order) if order.currency in ("", row.currency) else PaymentShare()
+            covered.append(CoveredOrder(row.thread_id, order, share))
+    return covered
 
 
-def _get_advance_minor(order: OrderState, claim_minor: int) -> int:
-    """Return how much of an order's refund the collector would pay with their own money.
+def _get_share(tx: Transaction, thread: MessageThread, order: OrderState) -> PaymentShare:
+    if order.is_collected and order.number:
+        return _get_accepted_share(tx, thread, order)
+    if order.is_collected and order.status is OrderStatus.ORDERED:
+        return PaymentShare(unpaid_minor=get_unpaid_minor(order))
+    is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
+    is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)
+    # The buyer need not wait for a seller who is offline: the order will cost at most what the cart showed.
+    limit = tx.table(OrderTable).get_price_limit(order.history[0].message.thread_id) if is_expected else None
+    return PaymentShare(unpaid_minor=0 if limit is None else max(0, limit.max_total_minor))
 
-    Only what was collected for it this month secures the refund. Earlier statements are paid out whatever happens
+
+def _get_accepted_share(tx: Transaction, thread: MessageThread, order: OrderState) -> PaymentShare:
+    # A receipt that waits behind a missing message of the seller will count, so its money is not free.
+    own_bodies = (message.body for message in thread.by_author[order.buyer])
+    totals_minor = (body["total_minor"] for body in own_bodies if body["event"] == OrderEventKind.PAYMENT_RECEIPT)
+    waiting_minor = max(totals_minor, default=0) - order.receipt_minor
+    is_full = thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE
+    unpaid_minor = 0 if is_full else get_unpaid_minor(order)
+    return PaymentShare(
+        collected_minor=order.collected_minor + waiting_minor,
+        unpaid_minor=max(0, unpaid_minor - waiting_minor),
+        added_minor=max(0, order.collected_minor + unpaid_minor - (order.placement or {})["total_minor"]),
+        takes_receipts=not thread.has_gaps,
+        advance_minor=_get_advance_minor(tx, order),
+    )
+
+
+def _get_advance_minor(tx: Transaction, order: OrderState) -> int:
+    """Return how much of an order's refunds the collector pays with their own money.
+
+    Only what was collected for it in the same month secures a refund. Earlier statements are paid out whatever happens
     later, and the seller's other orders may be refunded too.
     """
-    if get_party_member_id(order.seller) == get_party_member_id(order.buyer):
+    if not order.returned_minor or not status.is_through_other_site(order):
         return 0
-    return max(get_unconfirmed_minor(order), order.collected_minor - claim_minor - get_held_minor(order))
+    arrivals_ms = tx.messages.get_times_ms(order.history[0].message.thread_id)
+    debts_minor = Counter[int]()
+    for event, amount_minor, billed_ms in iter_debt_changes(order):
+        # A seller can backdate a refund to a statement that is paid.
+        arrived_ms = arrivals_ms[event.message.message_id] if event.kind is OrderEventKind.REFUND else 0
+        debts_minor[to_month(max(billed_ms, arrived_ms))] += amount_minor
+    return min(order.returned_minor, sum(-minor for minor in debts_minor.values() if minor < 0))
 
 
-def _iter_covered_orders(
-    tx: Transaction, payment_id: bytes, payment: OrderState, now_ms: int
-) -> Iterator[CoveredOrder]:
-    rows = tx.table(CollectingTable).list_by_payment(payment_id)
-    changes = _count_price_changes(payment)
-    for row in rows:
-        thread = load_thread(tx, row.thread_id)
-        if (order := reduce_thread(thread)) is None:
-            continue
-        order = advance_month(order, now_ms)
-        share = _get_share(tx, row.thread_id, order) if order.currency in ("", row.currency) else PaymentShare(0)
-        is_full = thread.next_numbers[order.buyer] >= MAX_MESSAGES_PER_SIDE
-        if thread.has_gaps or is_full:
-            # Only a receipt charges a refund to the seller.
-            share = share._replace(takes_receipts=False, advance_minor=share.advance_minor + share.secured_minor)
-        # The buyer's cancellations, and the new prices that may answer each, have their own quota.
-        seller_changes = changes[row.thread_id.hex()] - 2 * count_partial_cancellations(order)
-        if is_full or seller_changes >= MAX_PRICE_CHANGES // len(rows):
-            # The receipt is the one figure that the seller cannot choose. They settle the rest with the buyer.
-            share = share._replace(
-                claim_minor=share.receipt_minor,
-                advance_minor=0,
-                is_left_to_seller=share.claim_minor != share.receipt_minor,
-            )
-        yield CoveredOrder(row.thread_id, order, share)
+def _get_free_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int:
+    """Return the money that no receipt counts; negative after a chargeback."""
+    return payment.paid_minor - payment.refunded_minor - sum(row.share.collected_minor for row in covered)
 
 
-def _count_price_changes(payment: OrderState) -> Counter[str]:
-    """Return how often each line has got a new price, by SKU."""
-    prices: dict[str, object] = {}
-    changes = Counter[str]()
-    for quote in status.iter_events(payment, OrderEventKind.QUOTE):
-        for line in quote.body["lines"]:
-            changes[line["sku"]] += prices.get(line["sku"]) != line["unit_price_minor"]
-            prices[line["sku"]] = line["unit_price_minor"]
-    return changes
+def _get_usable_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int:
+    reserved_minor = get_reserved_minor(payment, sum(row.share.advance_minor for row in covered))
+    return max(0, _get_free_minor(payment, covered) - reserved_minor)
+
+
+def get_releasable_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int:
+    """Return how much reserved money the orders need."""
+    needed_minor = min(_get_free_minor(payment, covered), sum(row.share.unpaid_minor for row in covered))
+    return max(0, needed_minor - _get_usable_minor(payment, covered))
 
 
 def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Message | None:
     """Return why the collector has to look after a payment, or None if they can wait for it."""
-    if any(row.share.is_left_to_seller for row in covered):
-        return Message("An order has changed too often. Ask its seller to settle the rest with the buyer directly.")
+    if releasable_minor := get_releasable_minor(payment, covered):
+        return Message(
+            "Other orders need {amount} of this buyer's refund. Record the refund if you have sent it, or apply it.",
+            amount=format_money(releasable_minor, payment.currency),
+        )
     if payment.payment_method is None or payment.balance_due_minor <= 0 or not covered:
         return None
     if payment.reported_paid_minor > payment.paid_minor:
         amount = format_money(payment.reported_paid_minor, payment.currency)
         return Message("The customer reported a payment of {amount}.", amount=amount)
-    missing_minor = sum(row.share.receipt_minor for row in covered) - (payment.paid_minor - payment.refunded_minor)
-    if missing_minor > 0:
+    if (missing_minor := -_get_free_minor(payment, covered)) > 0:
         return Message(
-            "The orders count {amount} as paid that you do not have. Ask the buyer to pay, or the sellers to cancel.",
+            "The orders count {amount} as paid that you do not have. Ask the buyer to pay, or the sellers to refund.",
             amount=format_money(missing_minor, payment.currency),
         )
     has_fallen_back = payment.payment_method["name"] != (covered[0].order.request or {})["joint_payment"]["method"]
@@ -201,24 +209,6 @@ def find_follow_up(payment: OrderState, covered: Sequence[CoveredOrder]) -> Mess
             "Nobody has collected this payment in person. Record it if you have the money, or contact the buyer."
         )
     return None
-
-
-def _get_share(tx: Transaction, thread_id: bytes, order: OrderState) -> PaymentShare:
-    if order.is_collected and (order.number or order.status is OrderStatus.ORDERED or get_unconfirmed_minor(order)):
-        claim_minor = get_collectible_minor(order)
-        return PaymentShare(
-            claim_minor,
-            order.receipt_minor,
-            takes_receipts=True,
-            released_minor=order.released_minor,
-            added_minor=max(0, claim_minor - (order.placement or {})["total_minor"]),
-            advance_minor=_get_advance_minor(order, claim_minor),
-        )
-    is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
-    is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)
-    # The buyer need not wait for a seller who is offline: the order will cost at most what the cart showed.
-    limit = tx.table(OrderTable).get_price_limit(thread_id) if is_expected else None
-    return PaymentShare(0 if limit is None else max(0, limit.max_total_minor))
 
 
 def _iter_revision(
@@ -341,65 +331,52 @@ def _iter_lost_transactions(payment: OrderState, covered: Sequence[CoveredOrder]
                     yield {"event": OrderEventKind.CONFIRM_PAYMENT.value, **fields}
 
 
-def _send_receipt(mailbox: MessageBox, payment: OrderState, covered: Sequence[CoveredOrder]) -> None:
-    transactions = _list_transactions(payment)
-    if not transactions:
-        return
-    held_minor = payment.paid_minor - payment.refunded_minor
+def _iter_order_events(payment: OrderState, covered: Sequence[CoveredOrder]) -> Iterator[tuple[OrderState, EventBody]]:
+    """Yield what the sellers have yet to learn of the money, each with its order."""
+    usable_minor = _get_usable_minor(payment, covered)
     shares = [row.share for row in covered]
-    planned = plan_receipt(held_minor, shares)
-    *_, latest = status.iter_events(payment, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
-    if planned is None and latest.kind is OrderEventKind.REFUND:  # A chargeback is the collector's own loss.
-        planned = plan_late_refund(held_minor, shares)
-    if planned is None:
-        return
-    index, total_minor = planned
-    order = covered[index].order
-    body: EventBody = {
+    if planned := plan_receipt(usable_minor, shares):
+        index, amount_minor = planned
+        order = covered[index].order
+        paid_ms, held_minor = find_oldest_funds(_iter_movements(payment, covered))
+        yield order, _build_receipt(payment, order.receipt_minor + min(amount_minor, held_minor), paid_ms)
+    is_funded = usable_minor >= sum(share.unpaid_placed_minor for share in shares)
+    is_reported = payment.reported_paid_minor > payment.paid_minor
+    for _, order, share in covered:
+        is_waiting = order.is_collected and order.status is OrderStatus.ORDERED
+        if is_waiting and is_funded and share.unpaid_minor and not status.has_confirmed_funds(order):
+            yield order, {"event": OrderEventKind.CONFIRM_FUNDS.value}
+        if not share.takes_receipts:
+            continue
+        if is_reported and share.unpaid_minor and not (order.receipt_minor or order.reported_paid_minor):
+            # The order then expires later.
+            yield order, {"event": OrderEventKind.REPORT_PAYMENT.value, "amount_minor": share.unpaid_minor}
+        if order.returned_minor and (refund := _find_unreported_refund(payment, order)):
+            yield order, _build_receipt(payment, order.receipt_minor, refund.paid_ms)
+
+
+def _build_receipt(payment: OrderState, total_minor: int, paid_ms: int) -> EventBody:
+    return {
         "event": OrderEventKind.PAYMENT_RECEIPT.value,
         "total_minor": total_minor,
-        "transactions": [list(row) for row in transactions[:MAX_RECEIPT_TRANSACTIONS]],
+        "paid_ms": paid_ms,
+        "transactions": [list(row) for row in _list_transactions(payment)[:MAX_RECEIPT_TRANSACTIONS]],
     }
-    movements = [(row.paid_ms, row.amount_minor) for row in transactions] + list(_iter_receipt_movements(covered))
-    if total_minor > order.receipt_minor:
-        body["paid_ms"], free_minor = find_oldest_funds(movements)
-        body["total_minor"] = min(total_minor, order.receipt_minor + free_minor)
-    elif sum(minor for _, minor in movements) < 0 or _has_just_refunded(payment):
-        refunds_ms = [row.paid_ms for row in transactions if row.amount_minor < 0] or [mailbox.context.env.now_ms()]
-        body["paid_ms"] = refunds_ms[-1]
-    else:
-        body["paid_ms"] = mailbox.context.env.now_ms()
-        body["offset"] = True
-    _try_send(mailbox, order, OrderSide.BUYER, body)
 
 
-def _iter_receipt_movements(covered: Sequence[CoveredOrder]) -> Iterator[tuple[int, int]]:
-    for _, order, share in covered:
-        if share.receipt_minor == order.receipt_minor:  # The receipts of a rejected order are void.
-            yield from ((receipt.paid_ms, -receipt.amount_minor) for receipt in list_given_receipts(order))
+def _find_unreported_refund(payment: OrderState, order: OrderState) -> _Transaction | None:
+    """Return a refund that no receipt names. The seller should know of it, and a restore must not lose it."""
+    *_, latest = status.iter_events(order, OrderEventKind.PAYMENT_RECEIPT)
+    unreported = _list_transactions(payment)[len(latest.body.get("transactions", ())) : MAX_RECEIPT_TRANSACTIONS]
+    return next((row for row in unreported if row.amount_minor < 0), None)
 
 
-def _has_just_refunded(payment: OrderState) -> bool:
-    """Return whether money has gone back to the buyer since the orders last changed, which revises the quote."""
-    *_, last = status.iter_events(payment, OrderEventKind.QUOTE, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
-    return last.kind is not OrderEventKind.QUOTE and payment.payments[-1].amount_minor < 0
-
-
-def _forward_report(mailbox: MessageBox, payment: OrderState, covered: Sequence[CoveredOrder]) -> bool:
-    """Tell the next seller that the buyer has reported the payment, so that the order expires later."""
-    if payment.reported_paid_minor <= payment.paid_minor:
-        return False
-    for _, order, share in covered:
-        is_unpaid = share.takes_receipts and share.claim_minor > 0 and not share.receipt_minor
-        body = {"event": OrderEventKind.REPORT_PAYMENT.value, "amount_minor": share.claim_minor}
-        if (
-            is_unpaid
-            and order.number
-            and not order.reported_paid_minor
-            and _try_send(mailbox, order, OrderSide.BUYER, body)
-        ):
-            return True
-    return False
+def _iter_movements(payment: OrderState, covered: Sequence[CoveredOrder]) -> Iterator[tuple[int, int]]:
+    """Yield the time and amount of each change of the money that no receipt counts."""
+    yield from ((row.paid_ms, row.amount_minor) for row in _list_transactions(payment))
+    for _, order, _ in covered:
+        changes = (change for change in iter_debt_changes(order) if not change.is_between_members)
+        yield from ((get_paid_ms(order, change.event), -change.amount_minor) for change in changes)
 
 
 def _try_send(mailbox: MessageBox, order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:

@@ -32,14 +32,13 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 @hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
     """Count the buyers who are owed money, and the open payments that will not settle by themselves."""
-    titles = {("refund_due",): _("Joint payments to refund"), OPEN_STATUSES: _("Joint payments to follow up")}
+    titles = {
+        ("refund_due",): _("Joint payments to refund"),
+        (*OPEN_STATUSES, "paid"): _("Joint payments to follow up"),
+    }
     for statuses, title in titles.items():
         count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True, payment_statuses=statuses))
         yield hooks.MemberTask(title, count, "/admin/payments/joint", "payments:read")
-    count = tx.table(CollectingTable).count_due_refunds(context.member_id)
-    yield hooks.MemberTask(
-        _("Refunds to agree with your collector"), count, "/admin/orders?payment=refund_due", "orders:read"
-    )
 
 
 @guest_hooks.list_retained_records.implement

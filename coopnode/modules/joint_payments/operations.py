@@ -7,6 +7,8 @@ from coopnode.common.money import format_money, parse_price_input
 from coopnode.modules.joint_payments import licenses, views
 from coopnode.modules.joint_payments import rpc_schemas as schemas
 from coopnode.modules.joint_payments.balances import CollectingBalances
+from coopnode.modules.joint_payments.collector import get_releasable_minor, list_covered_orders
+from coopnode.modules.joint_payments.receipts import RELEASED_FIELD
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.publication_status import get_publication_status
@@ -25,14 +27,16 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import operations as orders
 from coopnode.shop.orders.seller_automation import require_recovered
+from coopnode.shop.orders.sending import send_event
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
-from coopnode.shop.payments import status
+from coopnode.shop.payments import recording, status
 from coopnode.shop.payments.operations import refund_card_payment
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.views import list_transactions
 
 _MAX_PAGE = 10**6
+_RELEASE_TEXT = "The refund pays other orders."
 
 # Licenses
 
@@ -95,7 +99,7 @@ def list_payments(
             PriceSchema.from_minor(row.total_minor, row.currency),
             status.mark_overdue(row.payment_status, row.payment_due_ms, context.env.now_ms()),
             row.created_at_ms,
-            needs_follow_up=bool(row.next_action) and row.payment_status in status.OPEN_STATUSES,
+            needs_follow_up=row.next_action == OrderEventKind.CONFIRM_PAYMENT,
         )
         for row in tx.table(OrderTable).search(order_filter, schemas.PAGE_SIZE, offset)
     ]
@@ -139,6 +143,22 @@ def refund_payment(
         refund_card_payment(tx, context, RefundCardPayment(payment_id.hex(), amount_minor, request.expected_version))
     else:
         _record(MessageBox(tx, context), payment_id, OrderEventKind.REFUND, request)
+    return views.build_payment(tx, context, payment_id)
+
+
+def apply_refund(tx: Transaction, context: NodeContext, request: schemas.ApplyJointRefund) -> schemas.JointPaymentView:
+    """Release a refund that has not been sent, so that it pays the buyer's other orders."""
+    mailbox = MessageBox(tx, context)
+    require_recovered(mailbox)
+    payment_id = _find_payment(tx, request.reference)
+    payment = recording.load_sale(tx, context, payment_id)
+    orders.check_version(payment, request.expected_version)
+    covered = list_covered_orders(tx, payment_id)
+    if not get_releasable_minor(payment, covered):
+        raise InvalidInputError("This payment has no refund that its orders need.")
+    advance_minor = sum(row.share.advance_minor for row in covered)
+    body = {"event": OrderEventKind.COMMENT.value, "text": _RELEASE_TEXT, RELEASED_FIELD: advance_minor}
+    send_event(mailbox, payment, OrderSide.SELLER, body)
     return views.build_payment(tx, context, payment_id)
 
 
@@ -250,5 +270,6 @@ OPERATIONS = (
     query(schemas.GetJointPayment, get_payment),
     mutation(schemas.RecordJointPayment, record_payment),
     mutation(schemas.RefundJointPayment, refund_payment),
+    mutation(schemas.ApplyJointRefund, apply_refund),
     mutation(schemas.ConfirmRemittance, confirm_remittance),
 )

@@ -3,120 +3,125 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import NamedTuple
 
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.orders.collecting import get_collectible_minor
+from coopnode.protocol.orders.collecting import get_max_collected_minor, is_via_collector
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
-from coopnode.protocol.orders.reducer import reduce_order
-from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.payments.status import get_receipt_id, is_through_other_site, iter_events
+from coopnode.shop.payments.status import get_balance_minor, iter_events
 
 MAX_BACKDATING_MS = 366 * DAY_MS
+RELEASED_FIELD = "released_advance_minor"
+"""Marks the comment with which a collector releases reserved money, and has the advances up to then."""
+_SIGNS: dict[OrderEventKind | None, int] = {OrderEventKind.CONFIRM_PAYMENT: 1, OrderEventKind.REFUND: -1}
 
 
-class CountedReceipt(NamedTuple):
-    """A change of what was collected for an order."""
+class DebtChange(NamedTuple):
+    """An event that changes what the collector owes the seller for an order."""
 
-    payment_id: str
-    amount_minor: int
-    """Negative for a refund."""
-    paid_ms: int
     event: OrderEvent
+    amount_minor: int
+    """Positive for a receipt or repayment, and negative for a refund or remittance."""
+    billed_ms: int
+    """The time that decides its monthly statement (treasury.md, section 1)."""
+
+    @property
+    def is_between_members(self) -> bool:
+        """Whether the money moves between the collector and the seller, and not from or to the buyer."""
+        return self.event.kind in (OrderEventKind.CONFIRM_REMITTANCE, OrderEventKind.CONFIRM_REPAYMENT)
 
 
 class PaymentShare(NamedTuple):
     """An order's part in a joint payment."""
 
-    claim_minor: int
-    """What the collector should hold for it."""
-    receipt_minor: int = 0
-    takes_receipts: bool = False
-    released_minor: int = 0
+    collected_minor: int = 0
+    unpaid_minor: int = 0
     added_minor: int = 0
-    """The part of the claim that came after the order was placed, such as by a final weight."""
+    """What the order has gained since it was placed, such as by a final weight."""
+    takes_receipts: bool = False
     advance_minor: int = 0
-    """The part of the refund that the collector would pay at their own risk."""
-    is_left_to_seller: bool = False
-    """Whether something is due, either way, that the claim no longer includes."""
+    """The part of its refunds for which the collector no longer held the seller's money."""
 
     @property
-    def secured_minor(self) -> int:
-        """The rest of the refund."""
-        return max(0, self.receipt_minor - self.claim_minor - self.advance_minor)
+    def claim_minor(self) -> int:
+        """What the collector should hold for it."""
+        return self.collected_minor + self.unpaid_minor
 
     @property
     def unpaid_placed_minor(self) -> int:
         """What is missing of the amount for which the order was placed."""
-        return max(0, self.claim_minor - self.added_minor - self.receipt_minor)
+        return max(0, self.unpaid_minor - self.added_minor)
 
 
-def list_receipts(order: OrderState) -> list[CountedReceipt]:
-    """Return the receipts that count, oldest first. They add up to the order's `collected_minor`."""
-    return list_given_receipts(order) if order.number else []
-
-
-def list_given_receipts(order: OrderState) -> list[CountedReceipt]:
-    """Return the receipts that count once the order is accepted, oldest first."""
-    receipts: list[CountedReceipt] = []
-    for event in iter_events(order, OrderEventKind.QUOTE, OrderEventKind.PAYMENT_RECEIPT):
-        if event.kind is OrderEventKind.QUOTE:
-            receipts.clear()
-        elif amount_minor := event.body["total_minor"] - sum(receipt.amount_minor for receipt in receipts):
-            receipts.append(CountedReceipt(get_receipt_id(event), amount_minor, get_paid_ms(order, event), event))
-    return receipts
+def iter_debt_changes(order: OrderState) -> Iterator[DebtChange]:
+    """Yield an order's receipts, refunds through the collector, remittances and repayments, oldest first."""
+    receipt_minor = 0
+    times_ms = accumulate((event.message.sent_at_ms for event in order.history), max)
+    for event, billed_ms in zip(order.history, times_ms, strict=True):
+        match None if event.reason else event.kind:
+            case OrderEventKind.PAYMENT_RECEIPT if event.body["total_minor"] > receipt_minor:
+                yield DebtChange(event, event.body["total_minor"] - receipt_minor, billed_ms)
+                receipt_minor = event.body["total_minor"]
+            case OrderEventKind.REFUND if is_via_collector(order, event.body):
+                yield DebtChange(event, -event.body["amount_minor"], billed_ms)
+            case OrderEventKind.CONFIRM_REMITTANCE:
+                yield DebtChange(event, -event.body["amount_minor"], billed_ms)
+            case OrderEventKind.CONFIRM_REPAYMENT:
+                yield DebtChange(event, event.body["amount_minor"], billed_ms)
 
 
 def get_paid_ms(order: OrderState, event: OrderEvent) -> int:
     """Return when an event says that money moved, within reason, since that goes into the other side's books."""
     sent_ms = event.message.sent_at_ms
     earliest_ms = max(order.history[0].message.sent_at_ms, sent_ms - MAX_BACKDATING_MS)
-    return min(max(event.body["paid_ms"], earliest_ms), sent_ms)
+    return min(max(event.body.get("paid_ms", sent_ms), earliest_ms), sent_ms)
 
 
-def get_unconfirmed_minor(order: OrderState) -> int:
-    """Return how much of a refund rests on events that the seller has not answered, and could undo by shipping."""
-    collectible_minor = get_collectible_minor(order)
-    if order.receipt_minor <= collectible_minor or not is_through_other_site(order):
-        return 0
-    last = max(index for index, event in enumerate(order.history) if event.side is OrderSide.SELLER)
-    confirmed = reduce_order([event.message for event in order.history[: last + 1]])
-    if confirmed.status in (OrderStatus.QUOTED, OrderStatus.ORDERED) and order.status is OrderStatus.CANCELED:
-        return order.receipt_minor  # The seller may have accepted it too.
-    return max(0, min(order.collected_minor, get_collectible_minor(confirmed)) - collectible_minor)
+def get_unpaid_minor(order: OrderState) -> int:
+    """Return how much more the collector should take for a placed order."""
+    # The total is a bound, or a seller could draw the other sellers' money by claiming to have refunded the buyer.
+    limit_minor = min(order.total.total_minor, get_max_collected_minor(order)) - order.collected_minor
+    return max(0, min(get_balance_minor(order) if order.number else order.balance_due_minor, limit_minor))
 
 
-def plan_receipt(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
-    """Return the index of the order that gets the next receipt and its total, or None if all are up to date.
+def plan_receipt(free_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
+    """Return the index of the order that the free money pays next, and how much; None if it pays none.
 
-    Money pays the orders in turn, and only then what was added to them. An overpaid order is reduced only as far as the
-    buyer has got the money back, or owes it for another order, because until then they keep their claim against its
-    seller. A refund counts as an advance only beyond all that is secured.
+    Money pays the orders in turn, and only then what was added to them.
     """
-    free_minor = held_minor - sum(share.receipt_minor for share in shares)
-    missing_minor = sum(max(0, share.claim_minor - share.receipt_minor) for share in shares) - free_minor
     spare_minor = max(0, free_minor - sum(share.unpaid_placed_minor for share in shares))
-    advanced_minor = max(0, missing_minor - sum(share.secured_minor for share in shares if share.takes_receipts))
     for index, share in enumerate(shares):
-        refunded_minor = min(missing_minor, share.secured_minor + min(share.advance_minor, advanced_minor))
-        if share.takes_receipts and refunded_minor > 0:
-            return index, share.receipt_minor - refunded_minor
-        available_minor = min(free_minor, share.unpaid_placed_minor + spare_minor)
-        if share.takes_receipts and share.receipt_minor < share.claim_minor and available_minor > 0:
-            return index, min(share.claim_minor, share.receipt_minor + available_minor)
+        amount_minor = min(free_minor, share.unpaid_minor, share.unpaid_placed_minor + spare_minor)
+        if share.takes_receipts and amount_minor > 0:
+            return index, amount_minor
     return None
 
 
-def plan_late_refund(held_minor: int, shares: Sequence[PaymentShare]) -> tuple[int, int] | None:
-    """Like `plan_receipt`, for a refund that its seller withdrew or paid directly while the collector was paying it."""
-    missing_minor = sum(share.receipt_minor for share in shares) - held_minor
-    for index, share in enumerate(shares):
-        if share.takes_receipts and (refunded_minor := min(share.released_minor, missing_minor)) > 0:
-            return index, share.receipt_minor - refunded_minor
-    return None
+def get_reserved_minor(payment: OrderState, advance_minor: int) -> int:
+    """Return how much of a joint payment's money may pay an order only once the collector releases it.
+
+    That is what has been due back, since the refund may be on its way unrecorded, and *advance_minor*, the refunds for
+    which the collector has no money of their sellers.
+    """
+    total_minor = 0
+    held_minor = 0
+    due_back_minor = 0
+    released_advance_minor = 0
+    for event in iter_events(payment, *OrderEventKind):
+        if event.kind is OrderEventKind.PLACE_ORDER:
+            total_minor = event.body["total_minor"]
+        elif event.kind is OrderEventKind.COMMENT and RELEASED_FIELD in event.body:
+            due_back_minor = 0
+            released_advance_minor = event.message.body[RELEASED_FIELD]
+        elif event.kind in _SIGNS and event.body.get("currency", payment.currency) == payment.currency:
+            amount_minor = _SIGNS[event.kind] * event.body["amount_minor"]
+            held_minor += amount_minor
+            due_back_minor += min(0, amount_minor)
+        due_back_minor = max(0, due_back_minor, held_minor - total_minor)
+    return max(due_back_minor, advance_minor - released_advance_minor)
 
 
 def find_oldest_funds(movements: Iterable[tuple[int, int]]) -> tuple[int, int]:

@@ -79,6 +79,8 @@ class JointPaymentView(Struct):
     """Whether a restore has lost an order that its seller has not returned."""
     advances: list[str]
     """A warning for each seller whose refund the collector would pay with their own money."""
+    releasable: PriceSchema
+    """How much of a refund would pay other orders with `ApplyJointRefund`."""
     follow_up: str
     """What the collector has to look after, or ""."""
     stripe: StripeOrderStatus | None
@@ -159,6 +161,15 @@ class RefundJointPayment(RpcRequest[JointPaymentView], tag="joint_payment.refund
     currency: Annotated[str, Option("For money that arrived in another currency.", kind="currency")] = ""
     method: Annotated[str, Option("Default: as the buyer chose.", choices=MANUAL_METHODS)] = ""
     date: _Day = ""
+    expected_version: int | None = None
+    """As in `SubmitOrderAction`."""
+
+
+class ApplyJointRefund(RpcRequest[JointPaymentView], tag="joint_payment.apply_refund"):
+    """Let a refund that you have not sent pay the buyer's other orders. That is final."""
+
+    permission = Permission.PAYMENTS_WRITE
+    reference: str
     expected_version: int | None = None
     """As in `SubmitOrderAction`."""
 

@@ -7,22 +7,20 @@ from contextlib import suppress
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
-from coopnode.modules.joint_payments import REFUND_CONFIRMED, licenses
+from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.receipts import get_unconfirmed_minor, list_receipts
+from coopnode.modules.joint_payments.receipts import get_paid_ms, iter_debt_changes
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
-from coopnode.protocol.orders.bodies import QuotedPayment
+from coopnode.protocol.orders.bodies import EventBody, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
 from coopnode.shop.orders import hooks
 from coopnode.shop.orders.amendments.repricing import reprice_after_cancellation
-from coopnode.shop.orders.sending import send_event
 from coopnode.shop.payments import joint, recording, status
 from coopnode.shop.payments.references import derive_payment_reference
 
@@ -70,8 +68,8 @@ def _can_collect(
     )
 
 
-@joint.require_receipt.implement
-def require_receipt(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+@joint.require_funds.implement
+def require_funds(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
     """Keep strangers from using up a license with orders that they never pay."""
     if not order.is_collected or not (unpaid_minor := status.get_amount_due_minor(order)):
         return False
@@ -83,31 +81,36 @@ def require_receipt(tx: Transaction, context: NodeContext, order: OrderState) ->
 
 @hooks.take_over_sale.implement
 def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
-    """Repeat the next receipt as a payment or refund, from which invoices, emails and books follow as usual."""
+    """Repeat the next receipt as a payment, from which invoices, emails and books follow as usual."""
     order = local.order
-    method = status.VIA_COLLECTOR if status.is_through_other_site(order) else status.VIA_JOINT_PAYMENT
-    for receipt in list_receipts(order):
-        if has_payment(order, receipt.payment_id):
-            continue
-        transaction = recording.ReportedTransaction(
-            receipt.payment_id, abs(receipt.amount_minor), order.currency, method, receipt.paid_ms
-        )
-        with suppress(InvalidInputError):  # The thread is full. The receipt counts anyway.
-            if receipt.amount_minor > 0:
-                recording.record_payment(local.mailbox, local.thread_id, transaction, order)
-            else:
-                recording.record_refund(local.mailbox, local.thread_id, transaction, keep_price=True)
-            return True
-    return _confirm_refund(local)
+    if not order.receipt_minor:
+        return False
+    with suppress(InvalidInputError):  # The thread is full. Receipts count anyway.
+        for event, amount_minor, _billed_ms in iter_debt_changes(order):
+            if event.kind is OrderEventKind.PAYMENT_RECEIPT and not has_payment(order, status.get_receipt_id(event)):
+                method = status.get_collector_method(order)
+                payment = recording.ReportedTransaction(
+                    status.get_receipt_id(event), amount_minor, order.currency, method, get_paid_ms(order, event)
+                )
+                recording.record_payment(local.mailbox, local.thread_id, payment, order)
+                # The receipt may have crossed a cancellation. Kept, it would exceed the license's limit.
+                _refund_surplus(local, amount_minor)
+                return True
+        # A collector decides on their own refunds when they pay them.
+        return not status.is_through_other_site(order) and _refund_surplus(local, order.collected_minor)
+    return False
 
 
-def _confirm_refund(local: hooks.LocalOrder) -> bool:
-    """Answer a buyer's cancellation, unless new prices will. Any answer makes it final for the collector."""
-    if not get_unconfirmed_minor(local.order) or reprice_after_cancellation(local.mailbox, local.order):
+def _refund_surplus(local: hooks.LocalOrder, max_minor: int) -> bool:
+    """Have the collector refund what the order does not need, unless new prices are due. Return whether it did."""
+    order = recording.load_sale(local.mailbox.tx, local.mailbox.context, local.thread_id)
+    amount_minor = min(max_minor, order.collected_minor, -order.balance_due_minor)
+    if amount_minor <= 0 or reprice_after_cancellation(local.mailbox, order):
         return False
-    body = {"event": OrderEventKind.COMMENT.value, "text": REFUND_CONFIRMED.id}
-    try:
-        send_event(local.mailbox, local.order, local.side, body)
-    except ProtocolError:  # The thread is full.
-        return False
+    body: EventBody = {
+        "event": OrderEventKind.REFUND.value,
+        "amount_minor": amount_minor,
+        "method": status.get_collector_method(order),
+    }
+    recording.send_seller_event(local.mailbox, order, body)
     return True

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import StoredIn
-from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE
+from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, GUEST_SIDE
 
 PAYMENT = "payment"
 RECEIPT = "receipt"
@@ -43,7 +43,7 @@ class CollectedOrderRow(Struct, frozen=True):
 
 @StoredIn("collected_amounts", key="thread, id", renamed={"thread_id": "thread"})
 class CollectedAmountRow(Struct, frozen=True):
-    """A buyer's `PAYMENT` to the collector, a `RECEIPT` for an order, or a `REMITTANCE` to its seller."""
+    """A buyer's `PAYMENT` to the collector, an order's `RECEIPT` or its refund, or a `REMITTANCE` to its seller."""
 
     thread_id: bytes
     id: str
@@ -93,21 +93,15 @@ class CollectingTable(FeatureTable):
         total = "CAST(coalesce(sum(unpaid_minor), 0) AS BIGINT)"
         return self._get_int(f"SELECT {total} FROM collected_orders WHERE {_IN_ACCOUNT} AND unpaid_minor > 0", account)
 
-    def count_due_refunds(self, seller: bytes) -> int:
-        """Count the seller's orders that another member has collected, and whose buyers are owed money."""
-        sql = (
-            "SELECT count(*) FROM collected_orders WHERE seller = ? AND collector <> seller AND collected_minor > 0"
-            " AND thread IN (SELECT thread FROM orders WHERE side = 'seller' AND payment_status = 'refund_due')"
-        )
-        return self._get_int(sql, (seller,))
-
     def list_orders_to_refund(self) -> list[bytes]:
-        """Return the IDs of the orders of each joint payment from which this member has to pay something back."""
+        """Return the IDs of the orders of each joint payment whose buyer is owed money, by this member or a seller."""
         sql = (
             "SELECT thread FROM collected_orders"
             " WHERE payment_id IN (SELECT thread FROM orders WHERE side = ? AND payment_status = 'refund_due')"
+            " OR (collected_minor > 0"
+            " AND thread IN (SELECT thread FROM orders WHERE side = ? AND payment_status = 'refund_due'))"
         )
-        return self._list(bytes, sql, (COLLECTOR_SIDE,))
+        return self._list(bytes, sql, (COLLECTOR_SIDE, GUEST_SIDE))
 
     def set_amounts(self, thread_id: bytes, rows: Iterable[CollectedAmountRow]) -> None:
         """Replace a thread's amounts. One that no longer counts stays at 0, so that closed books are corrected."""

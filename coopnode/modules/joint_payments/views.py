@@ -9,8 +9,12 @@ from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.collector import CoveredOrder, find_follow_up, list_covered_orders
-from coopnode.modules.joint_payments.receipts import get_unconfirmed_minor
+from coopnode.modules.joint_payments.collector import (
+    CoveredOrder,
+    find_follow_up,
+    get_releasable_minor,
+    list_covered_orders,
+)
 from coopnode.modules.joint_payments.rpc_schemas import CollectingAccountView, CoveredOrderView, JointPaymentView
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -61,7 +65,9 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
     """Return a joint payment with its orders. Raises NotFoundError."""
     payment = recording.load_sale(tx, context, payment_id)
     catalog = CatalogReader(tx, context)
-    covered = list_covered_orders(tx, payment_id, payment, context.env.now_ms())
+    covered = list_covered_orders(tx, payment_id)
+    releasable_minor = get_releasable_minor(payment, covered)
+    has_refund = payment.balance_due_minor < 0 or releasable_minor > 0
     price = partial(PriceSchema.from_minor, currency=payment.currency)
     customers = (loading.load_guest_contact(tx, context, row.thread_id)[0] for row in covered)
     contacts = (", ".join(filter(None, (row.name, row.email, row.phone))) for row in customers)
@@ -77,12 +83,13 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
                 number=order.number,
                 status=descriptions.get_status_label(handlers.get_display_status(order)),
                 amount=price(share.claim_minor),
-                collected=price(share.receipt_minor),
+                collected=price(share.collected_minor),
             )
             for _, order, share in covered
         ],
         is_incomplete=any((row.order.request or {})["joint_payment"]["order_count"] > known_count for row in covered),
-        advances=list(_describe_advances(tx, context, covered)) if payment.balance_due_minor < 0 else [],
+        advances=list(_describe_advances(tx, context, covered)) if has_refund else [],
+        releasable=price(releasable_minor),
         follow_up=follow_up.translate() if follow_up else "",
         stripe=None if provider is None else provider.build_status(tx, payment_id, payment),
         version=get_order_version(payment),
@@ -91,20 +98,10 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
 
 def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[CoveredOrder]) -> Iterator[str]:
     for row in covered:
-        if not row.share.advance_minor:
-            continue
-        amount = format_money(row.share.advance_minor, row.order.currency)
-        name = CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller))
-        if get_unconfirmed_minor(row.order) or not row.share.takes_receipts:
+        if row.share.advance_minor:
             yield _(
-                "Keep {amount} of this refund until {name} is online, because the goods may have been shipped.",
-                amount=amount,
-                name=name,
-            )
-        else:
-            yield _(
-                "You no longer hold {amount} of this refund. Either ask {name} to refund the buyer, or advance it at "
-                "your own risk until their next statement.",
-                amount=amount,
-                name=name,
+                "You no longer hold {amount} of the refund from {name}. You advance it at your own risk until they "
+                "pay their next statement.",
+                amount=format_money(row.share.advance_minor, row.order.currency),
+                name=CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller)),
             )

@@ -299,7 +299,6 @@ class EventBody(TypedDict, total=False):
     paid_ms: int
     payment_id: str
     transactions: Rows
-    offset: bool
     until_ms: int
     url: str
 

@@ -1,23 +1,28 @@
 """Order rules for money that the buyer's site collects on the seller's behalf.
 
-Each side signs only for what it has received, so neither can charge the other. See protocol/spec/collecting.md.
+Each side signs only against itself: a receipt adds to the collector's debt, and only the seller can lower it. No later
+message undoes either. See protocol/spec/collecting.md.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders.bodies import EventBody
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 
 RECEIPT_ID_PREFIX = "receipt:"
-"""Starts the `payment_id` of the payments and refunds with which a seller acknowledges receipts."""
+"""Starts the `payment_id` of the payments with which a seller acknowledges receipts."""
+VIA_COLLECTOR = "collector"
+"""The `method` of the payments that another member has collected, and of the refunds that they are to pay."""
+VIA_JOINT_PAYMENT = "joint_payment"
+"""The same for the collector's own part of a joint payment."""
 
 
 def get_acknowledged_minor(order: OrderState) -> int:
-    """Return how much of the seller's payments, less refunds, repeats the collector's receipts."""
+    """Return how much of the seller's payments repeats the collector's receipts."""
     return sum(
         payment.amount_minor
         for payment in order.payments
@@ -25,52 +30,37 @@ def get_acknowledged_minor(order: OrderState) -> int:
     )
 
 
-def get_collectible_minor(order: OrderState) -> int:
-    """Return how much the collector should hold for an order: what it costs, less what was paid to the seller."""
-    unpaid_minor = order.balance_due_minor + get_acknowledged_minor(order)
-    # Otherwise a seller could draw the other sellers' money by claiming to have refunded the buyer.
-    limit_minor = max(order.total.total_minor, order.collected_minor)
-    return max(0, min(unpaid_minor, limit_minor))
+def get_max_collected_minor(order: OrderState) -> int:
+    """Return the highest total that the seller has signed, which bounds the receipts of an accepted order.
 
-
-def get_held_minor(order: OrderState) -> int:
-    """Return the part of the receipt that is neither remitted nor on the statement of an earlier month."""
-    return max(0, order.receipt_minor - order.remitted_minor - order.passed_on_minor)
-
-
-def advance_month(order: OrderState, at_ms: int) -> OrderState:
-    """Return an order as a message of this time finds it."""
-    if not order.is_collected or (month := to_month(at_ms)) <= order.collecting_month:
-        return order
-    passed_on_minor = order.collected_minor - order.remitted_minor
-    return release_surplus(replace(order, collecting_month=month, passed_on_minor=passed_on_minor))
-
-
-def release_surplus(order: OrderState) -> OrderState:
-    """Release what was collected beyond need.
-
-    That is final while the collector holds the money, because their refund may already be on its way. Afterwards it is
-    not, or they could charge the seller for every refund that the seller has ever paid directly.
+    It never falls, so a receipt stays valid whatever the seller has sent before reading it.
     """
-    if not order.receipt_minor:
-        return order
-    surplus_minor = order.receipt_minor - get_collectible_minor(order)
-    final_minor = min(order.released_minor, get_held_minor(order))
-    return replace(order, released_minor=max(final_minor, surplus_minor))
+    amendments = (event for event in order.history if event.kind is OrderEventKind.AMEND and event.reason is None)
+    return int(max(body["total_minor"] for body in (order.placement or {}, *(event.body for event in amendments))))
+
+
+def is_via_collector(order: OrderState, body: EventBody) -> bool:
+    """Return whether the money of a payment or refund moves through the order's collector."""
+    return order.is_collected and body.get("method") in (VIA_COLLECTOR, VIA_JOINT_PAYMENT)
 
 
 def apply_receipt(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `payment_receipt` event. Raises ProtocolError (invalid_transition, limit_exceeded)."""
-    if not order.is_collected:
-        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the seller has licensed no collector for this order")
-    lowest_minor = order.receipt_minor - order.released_minor
-    highest_minor = max(order.receipt_minor, get_collectible_minor(order))
-    if not lowest_minor <= body["total_minor"] <= highest_minor:
+    if not (order.is_collected and order.number):
+        raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the seller has accepted no collector for this order")
+    highest_minor = get_max_collected_minor(order) + order.returned_minor
+    if not order.receipt_minor <= body["total_minor"] <= highest_minor:
         raise ProtocolError(
-            RejectionReason.LIMIT_EXCEEDED, f"the receipt must be for {lowest_minor} to {highest_minor}"
+            RejectionReason.LIMIT_EXCEEDED, f"the receipt must be for {order.receipt_minor} to {highest_minor}"
         )
-    released_minor = min(order.released_minor, body["total_minor"] - lowest_minor)
-    return replace(order, receipt_minor=body["total_minor"], released_minor=released_minor)
+    return replace(order, receipt_minor=body["total_minor"])
+
+
+def return_collected(order: OrderState, amount_minor: int) -> OrderState:
+    """Count a refund that the collector is to pay. Raises ProtocolError (limit_exceeded)."""
+    if not 0 < amount_minor <= order.collected_minor:
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "the collector can refund only what it has collected")
+    return replace(order, returned_minor=order.returned_minor + amount_minor)
 
 
 def apply_remittance(order: OrderState, body: EventBody, _: bytes) -> OrderState:

@@ -62,6 +62,8 @@ class OrderEventKind(StrEnum):
     REQUEST_PAYMENT_LINK = "request_payment_link"
     """Asks for a new PAYMENT_LINK, because the last one has expired or the balance has changed."""
     ACCEPT_AMENDMENT = "accept_amendment"
+    CONFIRM_FUNDS = "confirm_funds"
+    """The buyer's site holds the money for an order, and will give a receipt once the seller accepts it."""
     PAYMENT_RECEIPT = "payment_receipt"
     """States how much the buyer's site has collected for the seller in all."""
     CONFIRM_REPAYMENT = "confirm_repayment"
@@ -487,9 +489,10 @@ EVENT_SCHEMAS: dict[
         {"amount_minor": _MINOR, "payment_id": _PAYMENT_ID, "until_ms": _MS, "url": _URL},
         {},
     ),
+    OrderEventKind.CONFIRM_FUNDS: ({}, {}),
     OrderEventKind.PAYMENT_RECEIPT: (
         {"paid_ms": _MS, "total_minor": _MINOR},
-        {"offset": validation.boolean, "transactions": validation.array(_TRANSACTION, 0, MAX_RECEIPT_TRANSACTIONS)},
+        {"transactions": validation.array(_TRANSACTION, 0, MAX_RECEIPT_TRANSACTIONS)},
     ),
     OrderEventKind.CONFIRM_REMITTANCE: (_REMITTANCE_FIELDS, {}),
     OrderEventKind.CONFIRM_REPAYMENT: (_REMITTANCE_FIELDS, {}),

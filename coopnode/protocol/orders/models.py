@@ -200,15 +200,11 @@ class OrderState:
     payments: tuple[OrderPayment, ...] = ()
     """All confirmed payments and refunds, including those in other currencies."""
     receipt_minor: int = 0
-    """The total of the collector's latest receipt under the current quote."""
-    released_minor: int = 0
-    """The part of the receipt that the order has at some time not needed, and that the collector may pay back."""
+    """The total of the collector's latest receipt."""
+    returned_minor: int = 0
+    """The refunds that the seller has told the collector to pay."""
     remitted_minor: int = 0
     """What the collector has passed on outside the monthly statement, less repayments."""
-    collecting_month: int = 0
-    """The latest month (YYYYMM) of a message since the order became a collected one."""
-    passed_on_minor: int = 0
-    """What the statements before that month pass on from the collector to the seller."""
     dispute: str = ""
     """The buyer's open complaint."""
     history: tuple[OrderEvent, ...] = ()
@@ -307,8 +303,8 @@ class OrderState:
 
     @property
     def collected_minor(self) -> int:
-        """What the buyer has paid the seller through the collector. A receipt counts once the order is accepted."""
-        return self.receipt_minor if self.number else 0
+        """What the buyer has paid the seller through the collector, less the refunds that go back that way."""
+        return self.receipt_minor - self.returned_minor
 
     @property
     def exemption_category(self) -> str:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
-from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
+from coopnode.protocol.orders.collecting import is_via_collector, return_collected
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import OrderPayment, OrderState
 
@@ -46,13 +46,14 @@ def apply_payment_report(order: OrderState, body: EventBody, _: bytes) -> OrderS
 def apply_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `confirm_payment` event. Raises ProtocolError (out_of_range, limit_exceeded)."""
     order, amount_minor = _add_payment(order, body, 1)
-    return _check_sums(replace(order, paid_minor=order.paid_minor + amount_minor), body.get("payment_id", ""))
+    return _check_sums(replace(order, paid_minor=order.paid_minor + amount_minor))
 
 
 def apply_refund(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `refund` event. Raises ProtocolError (out_of_range, limit_exceeded)."""
     order, amount_minor = _add_payment(order, body, -1)
-    return _check_sums(replace(order, refunded_minor=order.refunded_minor + amount_minor), body.get("payment_id", ""))
+    order = _check_sums(replace(order, refunded_minor=order.refunded_minor + amount_minor))
+    return return_collected(order, amount_minor) if is_via_collector(order, body) else order
 
 
 def has_payment(order: OrderState, payment_id: str) -> bool:
@@ -72,7 +73,7 @@ def _add_payment(order: OrderState, body: EventBody, sign: int) -> tuple[OrderSt
     return updated, body["amount_minor"] if currency == order.currency else 0
 
 
-def _check_sums(order: OrderState, payment_id: str = "") -> OrderState:
+def _check_sums(order: OrderState) -> OrderState:
     for sum_minor in (
         order.reported_paid_minor,
         order.paid_minor,
@@ -84,8 +85,6 @@ def _check_sums(order: OrderState, payment_id: str = "") -> OrderState:
                 RejectionReason.OUT_OF_RANGE,
                 f"the running total {sum_minor} is outside the range 0 to {MAX_PRICE_MINOR}",
             )
-    # A collector's refund can cross the seller's own, and must reach the books all the same.
-    repeats_receipt = order.is_collected and payment_id.startswith(RECEIPT_ID_PREFIX)
-    if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor) and not repeats_receipt:
+    if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor):
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "refunds cannot exceed payments")
     return order

@@ -50,7 +50,6 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     try:
         if message.parties != {order.buyer, order.seller}:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the message is not between this order's buyer and seller")
-        order = collecting.advance_month(order, message.sent_at_ms)
         kind = events.parse_event_kind(message.body)
         updated = _apply_event(order, side, kind, message.body, message.message_id)
     except ProtocolError as error:
@@ -78,7 +77,7 @@ def _apply_event(
         updated = replace(updated, status=_derive_status(updated))
     elif next_status is not StatusRule.UNCHANGED:
         updated = replace(updated, status=next_status)
-    return collecting.release_surplus(updated)
+    return updated
 
 
 # Event handlers
@@ -109,8 +108,6 @@ def _on_quote(order: OrderState, body: QuoteBody, message_id: bytes) -> OrderSta
         payment_method=None,
         placement=None,
         purchase_order_number="",
-        receipt_minor=0,
-        released_minor=0,
     )
 
 
@@ -247,6 +244,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, Any, bytes], OrderState]] 
     OrderEventKind.PAYMENT_RECEIPT: collecting.apply_receipt,
     OrderEventKind.CONFIRM_REMITTANCE: collecting.apply_remittance,
     OrderEventKind.CONFIRM_REPAYMENT: collecting.apply_repayment,
+    OrderEventKind.CONFIRM_FUNDS: _leave_unchanged,
     OrderEventKind.REQUEST_PAYMENT_LINK: _leave_unchanged,
     OrderEventKind.PAYMENT_LINK: _leave_unchanged,
     OrderEventKind.CORRECT_CUSTOMER: _leave_unchanged,

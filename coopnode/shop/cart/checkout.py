@@ -58,7 +58,13 @@ from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.methods import list_announced_methods
 from coopnode.shop.payments.schemas import JointPaymentSchema
-from coopnode.shop.payments.status import JOINT_PREFIX, PREPAID_KINDS, get_link_request, get_payment_kind
+from coopnode.shop.payments.status import (
+    JOINT_PREFIX,
+    PREPAID_KINDS,
+    get_balance_minor,
+    get_link_request,
+    get_payment_kind,
+)
 
 ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
@@ -468,6 +474,8 @@ def is_refundable(tx: Transaction, context: NodeContext, orders: Sequence[OrderR
     accepted_minor = sum(order.total.total_minor for order in states if order.is_collected and order.number)
     is_under_way = payment.reported_paid_minor > payment.paid_minor
     if is_under_way and payment.reported_paid_minor - payment.refunded_minor > accepted_minor:
+        return True
+    if any(order.collected_minor and get_balance_minor(order) < 0 for order in states):
         return True
     collected_minor = sum(order.collected_minor for order in states)
     return payment.balance_due_minor < 0 or payment.paid_minor - payment.refunded_minor > collected_minor

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from coopnode.protocol.orders.collecting import VIA_COLLECTOR, VIA_JOINT_PAYMENT
 from coopnode.shop.ledger.accounts import DEPOSITS, Account
 from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
-from coopnode.shop.payments.status import PREPAID_CREDIT, VIA_COLLECTOR, VIA_JOINT_PAYMENT
+from coopnode.shop.payments.status import PREPAID_CREDIT
 
 TREASURY_METHOD = "treasury"
 """The payment method of the co-op's entries."""

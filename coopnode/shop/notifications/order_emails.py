@@ -35,6 +35,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
 from coopnode.shop.orders.descriptions import (
+    COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
     JOINT_REFUND_EVENT,
     get_next_action_label,
@@ -197,7 +198,7 @@ def _describe_changes(order: OrderView) -> Iterator[str]:
 
 
 def _describe_details(order: OrderView, event: OrderEvent, notice_kind: str) -> Iterator[str]:
-    if notice_kind == OrderEventKind.REFUND and event.body["amount_minor"] > 0:
+    if notice_kind in (OrderEventKind.REFUND, COLLECTOR_REFUND_EVENT) and event.body["amount_minor"] > 0:
         yield payment_views.describe_refund_route(order.payment, event.body.get("method", ""))
     elif event.kind is OrderEventKind.SHIPMENT:
         body = event.body

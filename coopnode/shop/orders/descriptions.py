@@ -15,13 +15,14 @@ from coopnode.node.storage.tables.messages import DeliveryFailure, OutboxEntry
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody
+from coopnode.protocol.orders.collecting import is_via_collector
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.shop.orders.loading import get_carrier_id
-from coopnode.shop.payments.status import find_receipt, is_entered_by_seller, is_offset
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 from coopnode.shop.shipping.order_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
@@ -29,13 +30,11 @@ EXPIRY_EVENT = "expiry"
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
 COLLECTOR_REFUND_EVENT = "collector_refund"
-"""Pseudo event for an order's share of a refund. Its seller reports it if the collector sends no email."""
+"""Pseudo event for a refund that the collector is to pay. The seller reports it if the collector sends no email."""
 JOINT_PAYMENT_EVENT = "joint_payment"
 """Pseudo event for money that a joint payment has received, or its reversal. Its ID is the transaction's position."""
 JOINT_REFUND_EVENT = "joint_refund"
 """Like `JOINT_PAYMENT_EVENT`, for a refund."""
-OFFSET_EVENT = "offset"
-"""Pseudo event for money that has moved to other orders of a joint payment."""
 _ = i18n._
 ngettext = i18n.ngettext
 GOODS_STAY_ORDERED = Message(
@@ -55,6 +54,7 @@ _EVENT_LABELS = {
     OrderEventKind.ACCEPT_AMENDMENT: Message("Change accepted"),
     OrderEventKind.REQUEST_PAYMENT_LINK: Message("New payment link requested"),
     OrderEventKind.UPDATE_PICKUPS: Message("Stops updated"),
+    OrderEventKind.CONFIRM_FUNDS: Message("The collecting shop has received the payment"),
     OrderEventKind.PAYMENT_REMINDER: Message("Payment reminder"),
     OrderEventKind.CORRECT_CUSTOMER: Message("Customer details corrected"),
     OrderEventKind.DISPUTE: Message("Problem reported"),
@@ -100,12 +100,7 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
                 "{name} corrected your details in {order}.", name=name, order=order
             ),
             OrderEventKind.REFUND: Message("{name} sent you a refund for {order}.", name=name, order=order),
-            COLLECTOR_REFUND_EVENT: Message(
-                "The shop that you paid sent you a refund for {order} at {name}.", name=name, order=order
-            ),
-            OFFSET_EVENT: Message(
-                "The credit for {order} at {name} now counts toward your other orders.", name=name, order=order
-            ),
+            COLLECTOR_REFUND_EVENT: Message("{name} approved a refund for {order}.", name=name, order=order),
             OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}.", name=name, order=order),
             OrderEventKind.INVOICE: Message("{name} sent you the invoice for {order}.", name=name, order=order),
             OrderEventKind.COMMENT: Message("{name} sent you a message about {order}.", name=name, order=order),
@@ -329,15 +324,17 @@ def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
 
 def _describe_refund(order: OrderState, event: OrderEvent) -> str:
     amount = _format_payment(order, event.body)
-    if is_offset(order, event):
-        return _("{amount} moved to other orders of the joint payment", amount=amount)
-    if find_receipt(order, event):
-        return _("The collecting shop has refunded {amount}", amount=amount)
+    if is_via_collector(order, event.body):
+        return _("Refund of {amount} approved, to be paid by the collecting shop", amount=amount)
     return _("Refunded {amount}", amount=amount)
 
 
 def _describe_collecting(order: OrderState, event: OrderEvent) -> str:
     if event.kind is OrderEventKind.PAYMENT_RECEIPT:
+        receipts = iter_events(order, OrderEventKind.PAYMENT_RECEIPT)
+        first = next((row for row in receipts if row.body["total_minor"] == event.body["total_minor"]), event)
+        if first.message != event.message:
+            return _("The collecting shop has recorded a refund")
         amount = _format_amount(order, event.body["total_minor"])
         return _("Receipt from the collecting shop: {amount} paid in all", amount=amount)
     amount = _format_amount(order, event.body["amount_minor"])

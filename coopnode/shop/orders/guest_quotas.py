@@ -27,16 +27,18 @@ def check_guest_quota(
     """Raise InvalidInputError if a guest may not send this event. They can always withdraw from the whole order."""
     if kind is OrderEventKind.WITHDRAW and "lines" not in fields:
         return
-    is_used_up = sum(event.side is OrderSide.BUYER for event in order.history) >= MAX_GUEST_EVENTS
+    # Each placement answers a quote, so a seller decides how many there are.
+    own_events = (event for event in order.history if event.side is OrderSide.BUYER)
+    is_used_up = sum(event.kind is not OrderEventKind.PLACE_ORDER for event in own_events) >= MAX_GUEST_EVENTS
     if checkout_id and get_joint_payment_id(order) and _is_partial_cancellation(kind, fields):
         rows = tx.table(OrderTable).list_by_cart(checkout_id)
         orders = (reduce_thread(load_thread(tx, row.thread_id)) for row in rows)
-        is_used_up |= sum(count_partial_cancellations(other) for other in orders if other) >= MAX_PARTIAL_CANCELLATIONS
+        is_used_up |= sum(_count_partial_cancellations(other) for other in orders if other) >= MAX_PARTIAL_CANCELLATIONS
     if is_used_up:
         raise InvalidInputError("This order has been changed too often. Contact the shop directly.")
 
 
-def count_partial_cancellations(order: OrderState) -> int:
+def _count_partial_cancellations(order: OrderState) -> int:
     """Return how often the buyer has canceled, or withdrawn from, selected lines."""
     return sum(
         event.side is OrderSide.BUYER and _is_partial_cancellation(event.kind, event.body) for event in order.history

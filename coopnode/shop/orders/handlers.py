@@ -55,13 +55,18 @@ GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
 """Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
+_DERIVED_EVENTS = (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.CONFIRM_FUNDS, OrderEventKind.PAYMENT_RECEIPT)
 
 
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Reject an order message that is not between the order's buyer and seller, or exceeds the message quota."""
     if len(message.recipients) != 1:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order must have exactly one seller")
-    if message.number >= MAX_MESSAGES_PER_SIDE:
+    # A joint payment has to follow every change of its orders, whose quotas bound it. Only this node writes in it.
+    is_joint_payment = message.parties == {
+        messages_module.make_party_id(message.member_id, seat) for seat in (0, payment_status.JOINT_SEAT)
+    }
+    if message.number >= MAX_MESSAGES_PER_SIDE and not is_joint_payment:
         raise ProtocolError(
             RejectionReason.QUOTA, f"an order can have at most {MAX_MESSAGES_PER_SIDE} messages from each side"
         )
@@ -202,8 +207,7 @@ def _get_next_seller_action(order: OrderState) -> str:
     if order.reported_paid_minor > order.paid_minor and not order.is_collected:
         return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
-    has_to_refund = payment_status.get_balance_minor(order) < 0 and not order.collected_minor  # or the collector has
-    if order.foreign_balances or (has_to_refund and not is_negotiating):
+    if order.foreign_balances or (payment_status.get_balance_minor(order) < 0 and not is_negotiating):
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value
@@ -348,7 +352,7 @@ def should_resend(message: DirectMessage) -> bool:
     body = message.body
     return (
         (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
-        and body.get("event") not in (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.PAYMENT_RECEIPT)
+        and body.get("event") not in _DERIVED_EVENTS
         and not str(body.get("payment_id")).startswith(RECEIPT_ID_PREFIX)
         and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
     )

@@ -12,6 +12,7 @@ from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, enc
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import DirectMessage, is_guest_party
+from coopnode.protocol.orders.collecting import is_via_collector
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -21,21 +22,9 @@ from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, DeliveryChannel, NotificationTable
-from coopnode.shop.orders.descriptions import (
-    COLLECTOR_REFUND_EVENT,
-    EXPIRY_EVENT,
-    NOTIFIABLE_EVENTS,
-    OFFSET_EVENT,
-    PROPOSAL_EVENT,
-)
+from coopnode.shop.orders.descriptions import COLLECTOR_REFUND_EVENT, EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import (
-    find_receipt,
-    is_email_left_to_seller,
-    is_entered_by_seller,
-    is_offset,
-    iter_events,
-)
+from coopnode.shop.payments.status import is_email_left_to_seller, is_entered_by_seller, iter_events
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
@@ -80,7 +69,7 @@ def queue_order_notifications(
         if event.kind is OrderEventKind.REQUEST_QUOTE and ("rfq" not in event.body or event is not order.history[0]):
             continue  # the node quotes a checkout, and repeats a quote, by itself
         kind = _get_notice_kind(order, event)
-        # The joint payment reports a refund once for all of its orders.
+        # The joint payment reports a refund when it is paid.
         if event.kind in NOTIFIABLE_EVENTS[side] and kind != COLLECTOR_REFUND_EVENT:
             channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=has_email)
             if (
@@ -126,8 +115,8 @@ def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: Orde
 
 
 def _get_notice_kind(order: OrderState, event: OrderEvent) -> str:
-    if event.kind is OrderEventKind.REFUND and find_receipt(order, event):
-        return OFFSET_EVENT if is_offset(order, event) else COLLECTOR_REFUND_EVENT
+    if event.kind is OrderEventKind.REFUND and is_via_collector(order, event.body):
+        return COLLECTOR_REFUND_EVENT
     return EXPIRY_EVENT if expiry.is_expiry_event(event) else str(event.kind)
 
 

@@ -12,6 +12,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.common.inputs import parse_date
+from coopnode.common.money import format_money
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
@@ -26,7 +27,8 @@ from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import decode_direct_message, get_party_member_id
 from coopnode.protocol.orders import events, transitions
-from coopnode.protocol.orders.bodies import EventBody
+from coopnode.protocol.orders.bodies import EventBody, omit_fields
+from coopnode.protocol.orders.collecting import VIA_COLLECTOR, VIA_JOINT_PAYMENT
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
@@ -52,7 +54,6 @@ from coopnode.shop.orders import (
 )
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
-from coopnode.shop.orders.amendments.drafts import build_refund_discount
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
@@ -445,9 +446,8 @@ def send_order_event(
     _validate_event(order, side, kind, fields)
     _check_payment_id(order, fields)
     fields = _resolve_dates(mailbox.context, order, fields)
-    if order.is_collected and kind in _PAYMENT_EVENTS and not fields.keys() & {"method", "currency"}:
-        _leave_to_collector(mailbox, order, kind, fields, keep_price=keep_price)
-        return
+    if order.is_collected and kind in _PAYMENT_EVENTS:
+        fields = _route_collected_money(mailbox, order, kind, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
         seller_automation.check_can_accept(
             mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
@@ -501,22 +501,26 @@ def _check_new_shipment(mailbox: MessageBox, order: OrderState, fields: Mapping[
         repricing.check_pickup_tax(mailbox, order)
 
 
-def _leave_to_collector(
-    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any], *, keep_price: bool
-) -> None:
-    """Lower a collected order's price, so that the collector pays a refund. Anything else raises InvalidInputError.
+def _route_collected_money(
+    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any]
+) -> Mapping[str, Any]:
+    """Return the fields of a payment or refund on a collected order. Raises InvalidInputError.
 
     Only with a `method` does an event say that the money has gone past the collector.
     """
-    if kind is OrderEventKind.REFUND and "amount_minor" in fields and not keep_price:
-        with sending.checking_event():
-            amendment = build_refund_discount(order, {**fields, "event": kind.value})
-        if amendment is not None:
-            recording.send_seller_event(mailbox, order, amendment)
-            return
+    if fields.keys() & {"method", "currency"} and fields.get("method") not in (VIA_COLLECTOR, VIA_JOINT_PAYMENT):
+        return fields
+    if kind is OrderEventKind.REFUND and order.collected_minor:
+        amount_minor = fields.get("amount_minor") or _get_default_amount(order, kind)
+        if not 0 < amount_minor <= order.collected_minor:
+            raise InvalidInputError(
+                "The collecting shop can refund up to {amount}. For money that you pay yourself, name its method.",
+                amount=format_money(order.collected_minor, order.currency),
+            )
+        return {**omit_fields(fields, "paid_ms"), "method": payment_status.get_collector_method(order)}
     raise InvalidInputError(
-        "{name} records this order's payments and refunds on the joint payment {reference}. If money went directly "
-        "between the customer and the seller, name its method.",
+        "{name} records this order's payments on the joint payment {reference}. If money went directly between the "
+        "customer and the seller, name its method.",
         name=CatalogReader(mailbox.tx, mailbox.context).get_member_name(get_party_member_id(order.buyer)),
         reference=get_payment_reference(order),
     )

@@ -137,7 +137,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
     elif not has_credit:
         _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
-    elif not can_hold or joint.require_receipt.run_until_result(mailbox.tx, context, order):
+    elif not can_hold or joint.require_funds.run_until_result(mailbox.tx, context, order):
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
     elif not is_near and not is_entered_by_seller(order):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)

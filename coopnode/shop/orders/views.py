@@ -208,11 +208,6 @@ def _iter_warnings(
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
-        if order.is_collected and order.refunded_minor > order.paid_minor:
-            yield Message(
-                "Both you and the collecting shop have recorded a refund. Ask that shop for proof, and the buyer to "
-                "pay the excess back. Until you record it as a payment, it counts toward the license's limit."
-            )
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):
             yield skipped
         yield from _iter_late_bookings(mailbox, order)

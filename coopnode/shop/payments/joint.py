@@ -48,8 +48,8 @@ def quote_collection(
 
 
 @Hook
-def require_receipt(tx: Transaction, context: NodeContext, order: OrderState) -> bool:  # type: ignore[empty-body]
-    """Return whether a sale must wait for its collector's receipt before it is accepted automatically."""
+def require_funds(tx: Transaction, context: NodeContext, order: OrderState) -> bool:  # type: ignore[empty-body]
+    """Return whether a sale must wait until its collector has the money before it is accepted automatically."""
 
 
 @Hook

@@ -16,7 +16,12 @@ from coopnode.common.inputs import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party, make_party_id, make_thread_id
 from coopnode.protocol.orders.bodies import QuotedPayment
-from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX, get_acknowledged_minor
+from coopnode.protocol.orders.collecting import (
+    RECEIPT_ID_PREFIX,
+    VIA_COLLECTOR,
+    VIA_JOINT_PAYMENT,
+    get_acknowledged_minor,
+)
 from coopnode.protocol.orders.events import (
     ORDER_MESSAGE_KIND,
     OrderEventKind,
@@ -47,12 +52,13 @@ JOINT_SEAT = 2
 """The seat of the payer in a joint payment; see `joint`."""
 COUNTER_METHODS = ("cash", "card", "check")
 """How staff can be paid, whatever the order's payment method."""
-VIA_COLLECTOR = "collector"
-"""The `method` of the payments that another member has collected, and of their refunds."""
-VIA_JOINT_PAYMENT = "joint_payment"
-"""That of a collector's own part of a joint payment."""
 COLLECTING_EVENTS = frozenset(
-    {OrderEventKind.PAYMENT_RECEIPT, OrderEventKind.CONFIRM_REMITTANCE, OrderEventKind.CONFIRM_REPAYMENT}
+    {
+        OrderEventKind.CONFIRM_FUNDS,
+        OrderEventKind.PAYMENT_RECEIPT,
+        OrderEventKind.CONFIRM_REMITTANCE,
+        OrderEventKind.CONFIRM_REPAYMENT,
+    }
 )
 OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
 _TEST_PAGE = re.compile(
@@ -115,24 +121,24 @@ def get_receipt_id(receipt: OrderEvent) -> str:
     return RECEIPT_ID_PREFIX + receipt.message.message_id.hex()[:16]
 
 
-def find_receipt(order: OrderState, event: OrderEvent) -> OrderEvent | None:
-    """Return the collector's receipt that a seller's payment or refund repeats, if any."""
-    receipts = iter_events(order, OrderEventKind.PAYMENT_RECEIPT)
-    return next((receipt for receipt in receipts if get_receipt_id(receipt) == event.body.get("payment_id")), None)
+def get_collector_method(order: OrderState) -> str:
+    """Return the `method` of the payments and refunds that go through an order's collector."""
+    return VIA_COLLECTOR if is_through_other_site(order) else VIA_JOINT_PAYMENT
 
 
-def is_offset(order: OrderState, refund: OrderEvent) -> bool:
-    """Return whether a refund went to other orders of a joint payment, and not to the buyer."""
-    receipt = find_receipt(order, refund)
-    return receipt is not None and receipt.body.get("offset", False)
+def has_confirmed_funds(order: OrderState) -> bool:
+    """Return whether an order awaits its acceptance, and its collector has said that the buyer has paid for it."""
+    if not order.is_collected or order.status is not OrderStatus.ORDERED:
+        return False
+    *_, latest = iter_events(order, OrderEventKind.PLACE_ORDER, OrderEventKind.CONFIRM_FUNDS)
+    return latest.kind is OrderEventKind.CONFIRM_FUNDS
 
 
 def _get_unacknowledged_minor(order: OrderState) -> int:
-    """Return what receipts add to the seller's payments. They count even if the seller is offline or denies them."""
-    if not order.is_collected:
-        return 0
-    receipt_minor = order.receipt_minor if order.status is OrderStatus.ORDERED else order.collected_minor
-    return receipt_minor - get_acknowledged_minor(order)
+    """Return what the collector adds to the seller's payments. It counts even if the seller is offline or denies it."""
+    if has_confirmed_funds(order):
+        return max(0, order.balance_due_minor)
+    return order.receipt_minor - get_acknowledged_minor(order) if order.is_collected else 0
 
 
 def find_closed_debt(order: OrderState) -> int | None:
@@ -177,8 +183,7 @@ def get_payment_status(order: OrderState) -> PaymentStatusName:
         return "refund_due"
     if has_paid:
         return "paid"
-    refunds = iter_events(order, OrderEventKind.REFUND)
-    return "refunded" if order.refunded_minor and not all(is_offset(order, event) for event in refunds) else ""
+    return "refunded" if order.refunded_minor else ""
 
 
 def is_awaiting_payment(order: OrderState) -> bool:

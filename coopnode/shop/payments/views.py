@@ -10,7 +10,7 @@ from coopnode.common.i18n import _, ngettext
 from coopnode.common.money import format_money
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders import payments
+from coopnode.protocol.orders import collecting, payments
 from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
@@ -272,8 +272,8 @@ def get_kind_label(kind: str) -> str:
         "card": _("Card terminal"),
         status.ON_ACCOUNT: _("On account"),
         status.PREPAID_CREDIT: _("Prepaid credit"),
-        status.VIA_COLLECTOR: _("Collected by another member"),
-        status.VIA_JOINT_PAYMENT: _("Joint payment"),
+        collecting.VIA_COLLECTOR: _("Collected by another member"),
+        collecting.VIA_JOINT_PAYMENT: _("Joint payment"),
     }
     return labels.get(kind, kind)
 
@@ -289,7 +289,7 @@ def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "")
             return _("The money comes by bank transfer, which can take a few days.")
         case PaymentKind.PICKUP | status.DOOR | "cash":
             return _("The money is paid back in person.")
-        case status.VIA_COLLECTOR | status.VIA_JOINT_PAYMENT:
+        case collecting.VIA_COLLECTOR | collecting.VIA_JOINT_PAYMENT:
             return _("The shop that you paid refunds the money, or deducts it from what you still owe for this cart.")
         case status.ON_ACCOUNT | status.PREPAID_CREDIT:
             return _("The money is credited to your account with the shop.")

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from fractions import Fraction
 from itertools import zip_longest
 from math import floor
-from time import gmtime
 from typing import Any
 
 from tests.conformance.reference.catalog import UPPER, check_alphabet
@@ -298,12 +297,10 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
     "confirm_payment": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
     "refund": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
+    "confirm_funds": ({}, {}),
     "payment_receipt": (
         {"paid_ms": MS, "total_minor": MINOR},
-        {
-            "offset": boolean,
-            "transactions": array_of(0, 50, tuple_of(AMOUNT, MS, text_field(0, 100), text_field(0, 255))),
-        },
+        {"transactions": array_of(0, 50, tuple_of(AMOUNT, MS, text_field(0, 100), text_field(0, 255)))},
     ),
     "confirm_remittance": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),
     "confirm_repayment": ({"amount_minor": integer(1, MAX_MINOR), "paid_ms": MS}, {}),
@@ -341,7 +338,8 @@ TRANSITIONS = {
     "buyer report_payment": (f"ordered {ACCEPTED_STATES} rejected canceled", ""),
     "seller confirm_payment": (STARTED_STATES, ""),
     "seller refund": (STARTED_STATES, ""),
-    "buyer payment_receipt": (f"ordered {ACCEPTED_STATES} canceled", ""),
+    "buyer confirm_funds": (f"requested quoted ordered {ACCEPTED_STATES} rejected canceled", ""),
+    "buyer payment_receipt": (f"{ACCEPTED_STATES} canceled", ""),
     "seller confirm_remittance": (f"{ACCEPTED_STATES} canceled", ""),
     "buyer confirm_repayment": (f"{ACCEPTED_STATES} canceled", ""),
     "buyer update_pickups": ("ordered accepted shipped", ""),
@@ -481,8 +479,7 @@ def new_order() -> Order:
     zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
     return {
         **dict.fromkeys(("is_guest", "is_joint", "is_licensed"), False),
-        **dict.fromkeys(("receipt", "released", "acknowledged", "remitted", "passed_on"), 0),
-        "month": (0, 0),
+        **dict.fromkeys(("receipt", "returned", "highest_total", "remitted"), 0),
         "status": "new",
         "quote": None,
         "lines": [],
@@ -592,7 +589,7 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
     check_deposits(body["lines"])
-    order.update(is_licensed=False, receipt=0, released=0)
+    order["is_licensed"] = False
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
@@ -819,9 +816,7 @@ def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
 def add_payment(order: Order, name: str, body: dict[str, Any]) -> None:
     order[name] += body["amount_minor"]
     require(0 <= order[name] <= MAX_MINOR, "out_of_range")
-    is_collected = order["is_guest"] and order["is_joint"] and order["is_licensed"]
-    is_exempt = is_collected and name != "reported" and body.get("payment_id", "").startswith("receipt:")
-    require(is_exempt or order["refunded"] <= max(order["reported"], order["paid"]), "limit_exceeded")
+    require(order["refunded"] <= max(order["reported"], order["paid"]), "limit_exceeded")
 
 
 def do_report_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -835,8 +830,6 @@ def add_transaction(order: Order, name: str, body: dict[str, Any]) -> None:
     currency = body.get("currency")
     if currency in (None, order["quote"]["currency"]):
         add_payment(order, name, body)
-        if body.get("payment_id", "").startswith("receipt:"):
-            order["acknowledged"] += body["amount_minor"] if name == "paid" else -body["amount_minor"]
         return
     change = body["amount_minor"] if name == "paid" else -body["amount_minor"]
     order["foreign"][currency] = order["foreign"].get(currency, 0) + change
@@ -849,36 +842,29 @@ def do_confirm_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 def do_refund(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_transaction(order, "refunded", body)
+    if is_collected(order) and body.get("method") in ("collector", "joint_payment"):
+        require(body.get("currency") in (None, order["quote"]["currency"]), "limit_exceeded")
+        require(0 < body["amount_minor"] <= collected(order), "limit_exceeded")
+        order["returned"] += body["amount_minor"]
+
+
+def is_collected(order: Order) -> bool:
+    return bool(order["is_guest"] and order["is_joint"] and order["is_licensed"])
 
 
 def collected(order: Order) -> int:
-    return int(order["receipt"]) if "number" in order else 0
+    return int(order["receipt"] - order["returned"])
 
 
-def collectible(order: Order) -> int:
-    limit = max(grand_total(order_totals(order)), collected(order))
-    return int(max(0, min(amount_owed(order) + order["acknowledged"], limit)))
-
-
-def update_released(order: Order) -> None:
-    if order["receipt"]:
-        held = order["receipt"] - order["remitted"] - order["passed_on"]
-        order["released"] = max(0, order["receipt"] - collectible(order), min(order["released"], held))
-
-
-def begin_month(order: Order, sent_ms: int) -> None:
-    month = gmtime(sent_ms // 1_000)[:2]
-    if order["is_guest"] and order["is_joint"] and order["is_licensed"] and month > order["month"]:
-        order.update(month=month, passed_on=collected(order) - order["remitted"])
-        update_released(order)
+def do_confirm_funds(order: Order, body: dict[str, Any], _: bytes) -> None:
+    pass
 
 
 def do_payment_receipt(order: Order, body: dict[str, Any], _: bytes) -> None:
-    require(order["is_guest"] and order["is_joint"] and order["is_licensed"], "invalid_transition")
-    drop = order["receipt"] - body["total_minor"]
-    require(drop <= order["released"] and (drop >= 0 or body["total_minor"] <= collectible(order)), "limit_exceeded")
-    order["released"] -= max(drop, 0)
+    require(is_collected(order) and "number" in order, "invalid_transition")
+    require(body["total_minor"] >= order["receipt"], "limit_exceeded")
     order["receipt"] = body["total_minor"]
+    require(collected(order) <= order["highest_total"], "limit_exceeded")
 
 
 def do_confirm_remittance(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -945,7 +931,10 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
     if event in ("cancel", "withdraw", "shipment", "receive_return") and changed["lines"] != order["lines"]:
         changed["pending"] = None
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
-    update_released(changed)
+    if event == "place_order":
+        changed["highest_total"] = body["total_minor"]
+    elif event == "amend":
+        changed["highest_total"] = max(order["highest_total"], body["total_minor"])
     return changed
 
 
@@ -960,7 +949,6 @@ def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None
     for message in messages:
         try:
             require({message["author"], *message["to"]} == parties, "not_a_party")
-            begin_month(order, message["sent_ms"])
             order = apply_event(
                 order, "buyer" if message["author"] == buyer else "seller", message["body"], message["id"]
             )

@@ -5,7 +5,7 @@ Many vectors start with the same messages, so each message is stored once, named
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, cast
 
 from coopnode.protocol.encoding import encode
@@ -107,31 +107,38 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
     def repay(thread: OrderThread, amount_minor: int) -> OrderThread:
         return thread.from_buyer("confirm_repayment", amount_minor=amount_minor, paid_ms=NOW_MS)
 
-    def next_month(thread: OrderThread) -> OrderThread:
-        return replace(thread, sent_ms=NOW_MS + 31 * 86_400_000)
+    def refund(thread: OrderThread, amount_minor: int, **fields: str) -> OrderThread:
+        return thread.from_seller("refund", amount_minor=amount_minor, method="collector", **fields)
 
     placed = place(ANNA[:20] + b"\x01")
-    paid = receipt(placed, TOTAL).from_seller("accept", number="2027-00001")
-    paid = paid.from_seller("confirm_payment", amount_minor=TOTAL, payment_id="receipt:1")
+    accepted = placed.from_buyer("confirm_funds").from_seller("accept", number="2027-00001")
+    paid = receipt(accepted, TOTAL).from_seller("confirm_payment", amount_minor=TOTAL, payment_id="receipt:1")
     reduced = paid.from_seller("cancel", lines=[[1, 2]])
-    refunded = reduced.from_seller("refund", amount_minor=950)
-    crossed = receipt(paid.from_seller("cancel").from_seller("refund", amount_minor=TOTAL), 0)
-    acknowledged = crossed.from_seller("refund", amount_minor=TOTAL, payment_id="receipt:2")
-    backdated = replace(next_month(reduced).from_seller("refund", amount_minor=950), sent_ms=NOW_MS)
+    paid_twice = paid.from_seller("confirm_payment", amount_minor=TOTAL).from_seller(
+        "confirm_payment", amount_minor=1, currency="CHF"
+    )
+    by_member = place(ANNA).from_seller("accept", number="2027-00001")
     return [
         ("collected", "and acknowledged", paid, "ok"),
         ("receipt without a license", "an ordinary order", receipt(make_accepted(), 1), "invalid_transition"),
-        ("receipt of a member", "only a guest has a collector", receipt(place(ANNA), 1), "invalid_transition"),
-        ("receipt above the total", "by a cent", receipt(placed, TOTAL + 1), "limit_exceeded"),
-        ("receipt taken back", "the order needs the money", receipt(paid, TOTAL - 1), "limit_exceeded"),
-        ("refund by the collector", "of canceled goods", receipt(reduced, 2_090), "ok"),
-        ("late refund by the collector", "it crossed the seller's own", receipt(refunded, 2_090), "ok"),
-        ("late refund acknowledged", "although the refunds then exceed the payments", acknowledged, "ok"),
-        ("refund above the release", "by a cent", receipt(receipt(refunded, 2_090), 2_089), "limit_exceeded"),
-        ("refund advanced", "in the next month", receipt(next_month(reduced), 2_090), "ok"),
-        ("second refund next month", "the release has lapsed", receipt(next_month(refunded), 2_090), "limit_exceeded"),
-        ("second refund backdated", "the month has begun", receipt(backdated, 2_090), "limit_exceeded"),
-        ("second refund of remitted money", "it is not held", receipt(remit(refunded, TOTAL), 2_090), "limit_exceeded"),
+        ("receipt of a member", "only a guest has a collector", receipt(by_member, 1), "invalid_transition"),
+        ("receipt too early", "before the acceptance", receipt(placed, 1), "invalid_transition"),
+        (
+            "receipt never accepted",
+            "after a cancellation",
+            receipt(placed.from_buyer("cancel"), 1),
+            "invalid_transition",
+        ),
+        ("receipt above the total", "by a cent", receipt(accepted, TOTAL + 1), "limit_exceeded"),
+        ("receipt after a cancellation", "the two have crossed", receipt(accepted.from_seller("cancel"), TOTAL), "ok"),
+        ("receipt taken back", "although the order costs less", receipt(reduced, TOTAL - 1), "limit_exceeded"),
+        ("refund through the collector", "of canceled goods", refund(reduced, 950), "ok"),
+        ("refund reported", "by a receipt with the same total", receipt(refund(reduced, 950), TOTAL), "ok"),
+        ("refund collected again", "the order needs it", receipt(refund(paid, 950), TOTAL + 950), "ok"),
+        ("refund above the receipt", "by a cent", refund(paid_twice, TOTAL + 1), "limit_exceeded"),
+        ("refund taken back", "the collector may have paid it", refund(refund(reduced, 950), -1), "limit_exceeded"),
+        ("refund of uncollected francs", "none was collected", refund(paid_twice, 1, currency="CHF"), "limit_exceeded"),
+        ("refund twice", "in cash first", refund(paid.from_seller("refund", amount_minor=TOTAL), 1), "limit_exceeded"),
         ("remitted and repaid", "each signs what they got", repay(remit(paid, TOTAL), 950), "ok"),
         ("remittance too high", "by a cent", remit(paid, TOTAL + 1), "limit_exceeded"),
         ("repayment too high", "nothing was remitted", repay(paid, 1), "limit_exceeded"),

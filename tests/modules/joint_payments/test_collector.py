@@ -17,10 +17,13 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import list_checkout_orders
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
+from coopnode.shop.orders import handlers, loading
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData
 from coopnode.shop.payments import recording
@@ -47,8 +50,8 @@ def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
     members.env.net.close()
 
 
-def list_tasks(coop: CollectingCoop, name: str = "bert") -> list[str]:
-    context = coop.env.net[name].context
+def list_tasks(coop: CollectingCoop) -> list[str]:
+    context = coop.env.net["bert"].context
     return context.database.read(lambda tx: [title for title, count, *_ in hooks.list_tasks(tx, context) if count])
 
 
@@ -85,13 +88,12 @@ def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoo
     coop.import_transfer(cart, 3_570)
     coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=500)
     coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=100, method="cash")
-    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refund_due", "paid"], -500)
-    assert coop.get_debt("anna") == 2_380
-    assert list_tasks(coop, "anna") == ["Refunds to agree with your collector"]
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid", "paid"], -500)
+    assert list_tasks(coop) == ["Joint payments to refund"]
     with pytest.raises(InvalidInputError, match="would be due back"):
         coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    assert list_tasks(coop, "anna") == []
+    assert list_tasks(coop) == []
     assert (coop.list_statuses(cart), coop.get_debt("anna"), coop.get_debt("cara")) == (["paid"] * 2, 1_880, 1_190)
 
 
@@ -135,7 +137,7 @@ def test_erasure_becomes_each_sellers_task_once_goods_and_money_are_settled(coop
     coop.env.send_event("bert", cart.orders["bert"], "shipment", status="shipped")
     coop.env.send_event("cara", cart.orders["cara"], "cancel")
     assert list_asked() == ["anna", "bert"]
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    coop.env.send_event("cara", cart.orders["cara"], "refund")
     assert list_asked() == ["anna", "bert", "cara"]
     for name, thread_id in cart.orders.items():
         coop.run(name, EraseCustomerData, order=thread_id)
@@ -156,6 +158,7 @@ def test_buyer_who_also_pays_the_seller_gets_it_back_from_the_collector(coop: Co
     cart = coop.check_out(anna=1, cara=1)
     coop.import_transfer(cart, 2_380)
     coop.env.send_event("anna", cart.orders["anna"], "confirm_payment", amount_minor=1_190, method="cash")
+    coop.env.send_event("anna", cart.orders["anna"], "refund")
     coop.import_transfer(cart, -1_190)
     assert (coop.list_statuses(cart), coop.get_balance(cart), coop.get_debt("anna")) == (["paid"] * 2, 0, 0)
 
@@ -220,8 +223,8 @@ def test_buyer_gets_one_email_for_each_payment_and_refund(coop: CollectingCoop) 
         assert take_subjects() == ["bert received your payment of €35.70."]
     coop.import_transfer(cart, -3_570)
     assert take_subjects() == ["bert sent you a refund of €35.70."]
-    for name, order in cart.orders.items():
-        coop.env.send_event(name, order, "cancel", lines=[[0, 1]])
+    for name in cart.orders:
+        coop.cancel_and_refund(name, cart, lines=[[0, 1]])
     take_subjects()
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert take_subjects() == ["bert sent you a refund of €23.80."]
@@ -265,7 +268,7 @@ def test_seller_enforces_the_limit_until_the_money_arrives(coop: CollectingCoop)
 def test_neither_side_can_deny_a_receipt(coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     cart = coop.check_out(anna=1, cara=1)
     coop.run("anna", schemas.RevokeCollectingLicense, member="bert")
-    monkeypatch.setattr(seller, "list_receipts", lambda _order: [])
+    monkeypatch.setattr(seller, "iter_debt_changes", lambda _order: [])
     coop.import_transfer(cart, 2_380)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="23.80")
     assert [view.payment.status for view in coop.view_as_buyer(cart.token)] == ["paid"] * 2
@@ -280,7 +283,7 @@ def test_restored_collector_gets_the_payment_back_from_the_sellers(coop: Collect
     if has_checkout:
         back_up(coop.env, "bert")
     coop.import_transfer(cart, 3_570)
-    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
+    coop.cancel_and_refund("anna", cart, lines=[[0, 1]])
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     publish_all_accounts(coop.env.post)
     before = coop.get_tables("bert", "2027")["accounts"]
@@ -335,7 +338,7 @@ async def test_one_card_payment_and_its_refund(coop: CollectingCoop, monkeypatch
         shop = CardShop(coop.env, stripe, member="bert")
         await shop.pay()
         assert (stripe.last_session["amount_total"], coop.list_statuses(cart)) == (3_570, ["paid"] * 2)
-        coop.env.send_event("anna", cart.orders["anna"], "cancel")
+        coop.cancel_and_refund("anna", cart)
         coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
         assert coop.get_balance(cart) == -2_380, "until Stripe has confirmed it"
         await shop.poll()
@@ -363,14 +366,13 @@ def test_treasury_pays_a_seller_only_after_the_collector_has_paid_in(coop: Colle
 def test_seller_who_keeps_changing_an_order_does_not_hide_anothers_refund(
     coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(collector, "MAX_PRICE_CHANGES", 8)
+    monkeypatch.setattr(handlers, "MAX_MESSAGES_PER_SIDE", 8)
     cart = coop.check_out(anna=2, cara=1)
-    coop.import_transfer(cart, 3_570)
-    for _ in range(7):
-        coop.env.send_event("anna", cart.orders["anna"], "confirm_payment", amount_minor=1, method="cash")
-    before_minor = coop.get_balance(cart)
-    coop.env.send_event("cara", cart.orders["cara"], "cancel")
-    assert coop.get_balance(cart) == before_minor - 1_190
+    report_cash(coop, cart.orders["anna"], *[1] * 5)
+    coop.import_transfer(cart, 3_565)
+    coop.cancel_and_refund("cara", cart)
+    assert coop.get_balance(cart) == -1_190
+    assert coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["version"] > 2 * 8
 
 
 def report_cash(coop: CollectingCoop, order: str, *amounts_minor: int) -> None:
@@ -378,52 +380,74 @@ def report_cash(coop: CollectingCoop, order: str, *amounts_minor: int) -> None:
         coop.env.send_event("anna", order, "confirm_payment", amount_minor=amount_minor, method="cash")
 
 
-@pytest.mark.parametrize("max_changes", [6, 8])
-@pytest.mark.parametrize("pays_first", [False, True])
-def test_seller_cannot_choose_the_price_at_which_an_order_stops_changing(
-    coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch, max_changes: int, pays_first: bool
+@pytest.mark.parametrize("is_sent", [False, True])
+@pytest.mark.parametrize("cause", ["refund", "overpayment"])
+def test_money_that_was_due_back_pays_an_order_only_with_consent(
+    coop: CollectingCoop, cause: str, is_sent: bool
 ) -> None:
-    monkeypatch.setattr(collector, "MAX_PRICE_CHANGES", max_changes)
-    cart = coop.check_out(anna=1, bert=1)
-    if pays_first:
-        coop.import_transfer(cart, 2_380)
-    report_cash(coop, cart.orders["anna"], *[1_190, -1_190] * 3)
-    if not pays_first:
-        coop.import_transfer(cart, 1_190)
-    assert (coop.get_balance(cart), coop.list_statuses(cart)[1]) == (0, "paid")
-    assert coop.get_debt("anna") == (1_190 if pays_first else 0)
-
-
-def test_seller_cannot_withdraw_a_refund_that_the_collector_is_paying(coop: CollectingCoop) -> None:
     cart = coop.check_out(cara=1, anna=1, bert=1)
-    coop.import_transfer(cart, 3_570)
-    report_cash(coop, cart.orders["anna"], 1_190, -1_190)
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
-    assert (coop.get_debt("anna"), coop.get_debt("cara"), coop.get_balance(cart)) == (0, 1_190, 1_190)
+    order = cart.orders["anna"]
+    if cause == "refund":
+        coop.import_transfer(cart, 3_570)
+    report_cash(coop, order, 1_190)
+    if cause == "refund":
+        coop.env.send_event("anna", order, "refund")
+    else:
+        coop.import_transfer(cart, 3_570)
+    assert coop.get_balance(cart) == -1_190
+    report_cash(coop, order, -1_190)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 0)
+    assert list_tasks(coop) == ["Joint payments to follow up"]
+    if is_sent:
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+        with pytest.raises(InvalidInputError, match="no refund that its orders need"):
+            coop.run("bert", schemas.ApplyJointRefund, reference=cart.reference)
+        assert (coop.get_balance(cart), coop.get_debt("anna")) == (1_190, 0)
+        coop.import_transfer(cart, 1_190)
+    else:
+        coop.run("bert", schemas.ApplyJointRefund, reference=cart.reference)
+    assert (coop.list_statuses(cart), coop.get_debt("anna"), list_tasks(coop)) == (["paid"] * 3, 1_190, [])
 
 
-def test_buyer_whom_both_have_refunded_owes_the_seller(coop: CollectingCoop) -> None:
+@pytest.mark.parametrize(("first", "second"), [({}, {"method": "cash"}), ({"method": "cash"}, {}), ({}, {})])
+def test_order_is_refunded_only_once(coop: CollectingCoop, first: dict[str, str], second: dict[str, str]) -> None:
     cart = coop.check_out(anna=1, bert=1)
+    order = cart.orders["anna"]
     coop.import_transfer(cart, 2_380)
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    assert coop.env.send_event("anna", order, "cancel")["next_action"] == "refund"
+    assert coop.get_balance(cart) == 0
+    with pytest.raises(InvalidInputError, match="would be due back"):
+        erase(coop, cart)
+    coop.env.send_event("anna", order, "refund", **first)
+    with pytest.raises(InvalidInputError):
+        coop.env.send_event("anna", order, "refund", amount_minor=1_190, **second)
+    debt_minor = 1_190 if first else 0
+    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (debt_minor, debt_minor - 1_190)
     books = coop.ask_hledger("anna", "2027-12")
-    assert (coop.get_debt("anna"), books["Assets:Co-op clearing account"]) == (0, 0)
-    assert books["Assets:Accounts receivable"] == 1_190
-    assert coop.run("anna", schemas.ListJointPayments)["accounts"][0]["unpaid"]["minor"] == 1_190
-    report_cash(coop, cart.orders["anna"], 1_190)
-    assert coop.run("anna", schemas.ListJointPayments)["accounts"][0]["unpaid"]["minor"] == 0
+    assert (books["Assets:Co-op clearing account"], books["Assets:Accounts receivable"]) == (debt_minor, 0)
 
 
-def test_money_that_has_reached_one_seller_does_not_pay_another(coop: CollectingCoop) -> None:
+@pytest.mark.parametrize("passed_on", ["directly", "on a statement", "on a statement, with a backdated refund"])
+def test_money_that_has_reached_one_seller_pays_another_only_with_consent(coop: CollectingCoop, passed_on: str) -> None:
     cart = coop.check_out(anna=1, bert=1)
     coop.import_transfer(cart, 1_190)
-    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refund_due", "unpaid"], 1_190)
-    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
-    assert (coop.get_balance(cart), coop.get_debt("anna")) == (-1_190, 0)
+    coop.env.send_event("bert", cart.orders["bert"], "confirm_payment", amount_minor=1, method="cash")  # never expires
+    if passed_on == "directly":
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    if "backdated" in passed_on:
+        coop.env.net.offline.add("anna")
+        coop.cancel_and_refund("anna", cart)
+    if "statement" in passed_on:
+        set_time(coop.env, "2028-01-05T09:00Z")
+    if "backdated" in passed_on:
+        coop.switch_on("anna")
+    else:
+        coop.cancel_and_refund("anna", cart)
+    view = coop.run("bert", schemas.GetJointPayment, reference=cart.reference)
+    assert (view["releasable"]["minor"], coop.list_statuses(cart)[1]) == (1_189, "partly_paid")
+    assert "no longer hold €11.90" in view["advances"][0]
+    coop.run("bert", schemas.ApplyJointRefund, reference=cart.reference)
+    assert (coop.list_statuses(cart)[1], coop.get_balance(cart)) == ("paid", -1)
 
 
 def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_the_next_payout(
@@ -434,7 +458,8 @@ def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_th
     set_time(coop.env, "2028-01-05T09:00Z")
     coop.settle("2027-12")
     report_cash(coop, cart.orders["anna"], 1_190)
-    with pytest.raises(InvalidInputError, match=r"no longer hold €11\.90 of this refund"):
+    coop.env.send_event("anna", cart.orders["anna"], "refund")
+    with pytest.raises(InvalidInputError, match=r"no longer hold €11\.90 of the refund from anna"):
         coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
 
@@ -445,20 +470,15 @@ def test_refund_of_an_earlier_month_is_advanced_only_on_purpose_and_kept_from_th
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-02")["withheld"]["minor"] == 1_190
 
 
-@pytest.mark.parametrize(("other", "is_remitted"), [("bert", False), ("bert", True), ("cara", True)])
-def test_partial_refund_is_no_advance(coop: CollectingCoop, other: str, is_remitted: bool) -> None:
-    cart = coop.check_out(anna=1, **{other: 1})
+def test_refund_approved_before_the_month_ends_is_no_advance(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
     coop.import_transfer(cart, 2_380)
-    if is_remitted:
-        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
-    else:
-        set_time(coop.env, "2028-01-05T09:00Z")
-    for order in cart.orders.values():
-        send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
-    assert coop.list_statuses(cart) == ["refund_due", "refunded"]
-    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
-    assert coop.get_balance(cart) == 0
+    coop.cancel_and_refund("anna", cart)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("bert", cart.orders["bert"], "cancel")
+    assert coop.get_balance(cart) == -2_380, "the collector's own refund needs no approval"
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refunded"] * 2, 0)
 
 
 @pytest.mark.parametrize("kind", [OrderEventKind.CANCEL, OrderEventKind.WITHDRAW])
@@ -468,55 +488,41 @@ def test_refund_waits_for_the_sellers_answer(coop: CollectingCoop, kind: OrderEv
     coop.import_transfer(cart, 2_380)
     coop.env.net.offline.add("anna")
     send_as_buyer(coop, cart, cart.orders["anna"], kind)
-    with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna is online"):
-        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert coop.get_balance(cart) == 0
     if has_shipped:
         coop.env.send_event("anna", cart.orders["anna"], "shipment")
     coop.switch_on("anna")
     if not has_shipped:
+        coop.env.send_event("anna", cart.orders["anna"], "refund")
         coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
 
 
-@pytest.mark.parametrize("has_shipped", [False, True])
-def test_refund_of_an_unaccepted_order_waits_too(coop: CollectingCoop, has_shipped: bool) -> None:
+def test_acceptance_that_crosses_a_refunded_cancellation_is_unpaid(coop: CollectingCoop) -> None:
     anna = coop.env.net["anna"].context
     anna.config = replace(anna.config, auto_accept_orders=False)
     cart = coop.check_out(anna=1, bert=1)
     order = cart.orders["anna"]
     coop.import_transfer(cart, 2_380)
+    assert coop.list_statuses(cart) == ["paid"] * 2
     coop.env.net.offline.add("anna")
     send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
-    with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna is online"):
-        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    if has_shipped:
-        coop.env.send_event("anna", order, "accept")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    coop.env.send_event("anna", order, "accept")
+    with pytest.raises(InvalidInputError, match="paid"):
         coop.env.send_event("anna", order, "shipment")
     coop.switch_on("anna")
-    if not has_shipped:
-        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 0)
 
 
-def test_unanswered_cancellation_pays_no_other_order(coop: CollectingCoop) -> None:
-    cart = coop.check_out(anna=1, bert=1)
-    coop.import_transfer(cart, 1_190)
-    coop.env.net.offline.add("anna")
-    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.CANCEL)
-    assert coop.list_statuses(cart)[1] == "unpaid"
-    coop.switch_on("anna")
-    assert coop.list_statuses(cart)[1] == "paid"
-
-
-def test_confirming_a_refund_does_not_answer_a_complaint(coop: CollectingCoop) -> None:
+def test_receipt_that_crosses_a_cancellation_comes_back_by_itself(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
+    coop.env.net.offline.add("anna")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
     coop.import_transfer(cart, 3_570)
-    order = cart.orders["anna"]
-    coop.env.send_event("anna", order, "shipment", lines=[[0, 1]])
-    dispute = {"kind": OrderEventKind.DISPUTE, "fields": {"text": "Dented"}}
-    coop.env.post.execute("bert", checkout.submit_buyer_event, access_token=cart.token, thread_id=order, **dispute)
-    send_as_buyer(coop, cart, order, OrderEventKind.CANCEL)
-    assert coop.env.view_order("anna", order)["next_action"] == "comment"
+    assert coop.get_balance(cart) == 0
+    coop.switch_on("anna")
+    assert (coop.list_statuses(cart), coop.get_balance(cart), coop.get_debt("anna")) == (["paid"] * 2, -1_190, 1_190)
 
 
 def test_reversed_transfer_is_followed_up_until_its_orders_are_canceled(coop: CollectingCoop) -> None:
@@ -527,9 +533,10 @@ def test_reversed_transfer_is_followed_up_until_its_orders_are_canceled(coop: Co
     coop.env.post.execute(
         "bert", lambda tx, context: recording.record_payment(MessageBox(tx, context), payment_id, reversal)
     )
-    for name, order in cart.orders.items():
-        assert list_tasks(coop) == ["Joint payments to follow up"]
-        coop.env.send_event(name, order, "cancel")
+    assert list_tasks(coop) == ["Joint payments to follow up"]
+    coop.cancel_and_refund("anna", cart)
+    assert list_tasks(coop) == ["Joint payments to follow up"]
+    coop.env.send_event("bert", cart.orders["bert"], "cancel")
     assert (list_tasks(coop), coop.get_debt("anna")) == ([], 0)
 
 
@@ -540,7 +547,7 @@ def test_one_orders_money_does_not_secure_anothers_refund(coop: CollectingCoop) 
         carts.append(coop.check_out(anna=1, bert=1))
         coop.import_transfer(carts[-1], 2_380, day)
     for cart in carts:
-        coop.env.send_event("anna", cart.orders["anna"], "cancel")
+        coop.cancel_and_refund("anna", cart)
     views = [coop.run("bert", schemas.GetJointPayment, reference=cart.reference) for cart in carts]
     assert [len(view["advances"]) for view in views] == [1, 0]
 
@@ -549,7 +556,7 @@ def test_refund_of_takings_that_never_arrived_is_due_only_once_they_are_paid_in(
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
     set_time(coop.env, "2028-01-05T09:00Z")
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.cancel_and_refund("anna", cart)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="23.80")
     publish_all_accounts(coop.env.post)
     assert coop.get_debt("anna") == 0
@@ -560,11 +567,11 @@ def test_refund_of_takings_that_never_arrived_is_due_only_once_they_are_paid_in(
     assert coop.get_debt("anna") == -paid > 2_000
 
 
-def test_seller_who_cancels_and_goes_offline_is_not_paid(coop: CollectingCoop) -> None:
+def test_seller_who_refunds_without_reporting_it_is_not_paid(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
     publish_all_accounts(coop.env.post)
+    coop.cancel_and_refund("anna", cart)
     coop.env.net.offline.add("anna")
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     publish_all_accounts(coop.env.post)
@@ -629,14 +636,12 @@ def test_canceling_an_invented_order_draws_no_fee_from_the_treasury(coop: Collec
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2028-01")["amount"]["minor"] == 119
 
 
-def test_offset_is_no_refund_and_leaves_a_late_entry_its_date(coop: CollectingCoop) -> None:
+def test_refund_pays_the_other_orders_first_and_leaves_a_late_entry_its_date(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=1, bert=2)
     coop.import_transfer(cart, 1_190)
     set_time(coop.env, "2027-12-04T09:00Z")
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    history = [event.description for event in coop.view_as_buyer(cart.token)[0].history]
-    assert "€11.90 moved to other orders of the joint payment" in history
-    assert coop.list_statuses(cart) == ["", "partly_paid"]
+    coop.cancel_and_refund("anna", cart)
+    assert coop.list_statuses(cart) == ["refunded", "partly_paid"]
     coop.import_transfer(cart, 1_190, "2027-12-02")
     view = coop.view_as_buyer(cart.token)[1]
     assert view.payment.transactions[-1].paid_ms == view.joint_payment.payment.transactions[-1].paid_ms
@@ -646,10 +651,13 @@ def test_refund_is_the_collectors_also_while_money_waits_for_another_seller(coop
     coop.env.net.offline.add("anna")
     cart = coop.check_out(anna=2, cara=1)
     coop.import_transfer(cart, 3_570)
-    coop.env.send_event("cara", cart.orders["cara"], "cancel")
+    coop.cancel_and_refund("cara", cart)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     history = [event.description for event in coop.view_as_buyer(cart.token)[1].history]
-    assert "The collecting shop has refunded €11.90" in history
+    assert history[-2:] == [
+        "Refund of €11.90 approved, to be paid by the collecting shop",
+        "The collecting shop has recorded a refund",
+    ]
 
 
 def test_foreign_currency_is_refunded_by_hand(coop: CollectingCoop) -> None:
@@ -690,31 +698,14 @@ async def test_pages_explain_a_refund_that_is_due_and_a_debt_that_waits(coop: Co
     coop.import_transfer(cart, 3_570)
     set_time(coop.env, "2028-01-05T09:00Z")
     coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="20")
+    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=2_000)
     publish_all_accounts(coop.env.post)
     async with serve_member(coop.env.net, "anna") as node:
         admin = await log_in_admin(node)
-        assert "Refunds to agree with your collector" in parse_page(await admin.get("/admin")).text
+        assert "Through the collecting shop" in parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
         text = parse_page(await admin.get("/admin/treasury/statement?period=2028-01")).text
         assert "Nothing is due now." in text
         assert "only after payment from bert" in text
-
-
-@pytest.mark.parametrize("passed_on", ["directly", "before the refund", "after the refund"])
-def test_collector_cannot_charge_for_a_refund_of_money_that_was_passed_on(coop: CollectingCoop, passed_on: str) -> None:
-    cart = coop.check_out(anna=1, bert=1)
-    coop.import_transfer(cart, 2_380)
-    if passed_on == "directly":
-        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
-    if passed_on == "before the refund":
-        set_time(coop.env, "2028-01-05T09:00Z")
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=1_190, method="cash")
-    if passed_on == "after the refund":
-        set_time(coop.env, "2028-01-05T09:00Z")
-    debt_minor = coop.get_debt("anna")
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
-    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (debt_minor, 1_190)
 
 
 def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None:
@@ -731,7 +722,7 @@ def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None
     coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
 
     coop.settle("2027-12")
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
+    coop.cancel_and_refund("anna", cart)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
     coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="1.90", repayment=True)
     set_time(coop.env, "2028-02-05T09:00Z")
@@ -739,16 +730,22 @@ def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None
         coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="10", repayment=True)
 
 
-def test_refund_is_an_advance_while_the_seller_withholds_a_message(
+def test_seller_cannot_hide_a_receipt_behind_a_withheld_message(
     coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cart = coop.check_out(anna=1, bert=1)
+    coop.env.net.offline.add("anna")
+    report_cash(coop, cart.orders["anna"], 1_190)
     coop.import_transfer(cart, 2_380)
-    coop.env.send_event("anna", cart.orders["anna"], "cancel")
-    has_gaps = property(lambda thread: thread.first_message.thread_id.hex() == cart.orders["anna"])
-    with monkeypatch.context() as patch:
-        patch.setattr(MessageThread, "has_gaps", has_gaps)
-        with pytest.raises(InvalidInputError, match=r"Keep €11\.90 of this refund until anna"):
-            coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (0, 0)
+    monkeypatch.setattr(seller, "iter_debt_changes", lambda _order: [])
+    coop.switch_on("anna")
+
+    def reduce_before_receipt(thread: MessageThread) -> OrderState:
+        order = loading.reduce_thread(thread)
+        assert order is not None
+        messages = [event.message for event in order.history]
+        return reduce_order([message for message in messages if message.body["event"] != "payment_receipt"])
+
+    monkeypatch.setattr(collector, "reduce_thread", reduce_before_receipt)
+    view = coop.run("bert", schemas.GetJointPayment, reference=cart.reference)
+    assert view["orders"][0]["amount"]["minor"] == 1_190

@@ -31,7 +31,7 @@ def submit(coop: CollectingCoop, cart: JointCart, seller: str, action: str, **fi
 
 
 def test_guest_leaves_room_for_the_receipt_of_a_refund(coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guest_quotas, "MAX_GUEST_EVENTS", 4)
+    monkeypatch.setattr(guest_quotas, "MAX_GUEST_EVENTS", 3)
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3 * PAN_MINOR)
     submit(coop, cart, "anna", "close_dispute")
@@ -42,6 +42,7 @@ def test_guest_leaves_room_for_the_receipt_of_a_refund(coop: CollectingCoop, mon
         with pytest.raises(InvalidInputError, match="too often"):
             submit(coop, cart, "anna", action, lines=[[0, 1]])
     submit(coop, cart, "anna", "withdraw")
+    coop.env.send_event("anna", cart.orders["anna"], "refund")
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert (coop.get_debt("anna"), coop.get_balance(cart)) == (0, 0)
 
@@ -54,16 +55,14 @@ def test_guest_cannot_keep_closing_a_dispute(coop: CollectingCoop, monkeypatch: 
         submit(coop, cart, "anna", "close_dispute")
 
 
-def test_collector_owes_no_refund_that_no_receipt_can_record(
+def test_collector_keeps_no_money_that_no_receipt_can_record(
     coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(collector, "MAX_MESSAGES_PER_SIDE", 4)
+    monkeypatch.setattr(collector, "MAX_MESSAGES_PER_SIDE", 3)
     cart = coop.check_out(anna=1, bert=1)
+    submit(coop, cart, "anna", "comment", text="Hello")
     coop.import_transfer(cart, 2 * PAN_MINOR)
-    submit(coop, cart, "anna", "cancel")
-    assert (coop.get_debt("anna"), coop.get_balance(cart)) == (PAN_MINOR, 0)
-    assert coop.list_statuses(cart) == ["refund_due", "paid"]
-    assert "directly" in coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["follow_up"]
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["unpaid", "paid"], -PAN_MINOR)
 
 
 @pytest.mark.parametrize("action", ["cancel", "withdraw"])
@@ -71,13 +70,14 @@ def test_collector_owes_no_refund_that_no_receipt_can_record(
 def test_guest_cannot_take_an_order_out_of_the_payment(
     coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch, action: str, paid_minor: int
 ) -> None:
-    monkeypatch.setattr(collector, "MAX_PRICE_CHANGES", 6)
     monkeypatch.setattr(guest_quotas, "MAX_PARTIAL_CANCELLATIONS", 3)
     cart = coop.check_out(anna=4, bert=2)
     if paid_minor:
         coop.import_transfer(cart, paid_minor)
     for _ in range(3):
         submit(coop, cart, "anna", action, lines=[[0, 1]])
+    if paid_minor:
+        coop.env.send_event("anna", cart.orders["anna"], "refund")
     assert coop.get_balance(cart) == 3 * PAN_MINOR - paid_minor
     with pytest.raises(InvalidInputError, match="too often"):
         submit(coop, cart, "bert", action, lines=[[0, 1]])

@@ -36,6 +36,7 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.CREDIT_NOTE: {"number": "G1", "invoice": "R1", "issued_ms": 1},
     OrderEventKind.REFUND: {"amount_minor": 1},
     OrderEventKind.CONFIRM_PAYMENT: {"amount_minor": 1},
+    OrderEventKind.CONFIRM_FUNDS: {},
     OrderEventKind.PAYMENT_RECEIPT: {"paid_ms": 1, "total_minor": 1},
     OrderEventKind.CONFIRM_REMITTANCE: {"amount_minor": 1, "paid_ms": 1},
     OrderEventKind.CONFIRM_REPAYMENT: {"amount_minor": 1, "paid_ms": 1},

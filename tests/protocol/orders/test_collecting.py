@@ -27,6 +27,7 @@ STEPS = [
         for event in ("confirm_payment", "refund", "confirm_remittance")
         for minor in AMOUNTS
     ),
+    *((SELLER, "refund", {"amount_minor": minor, "method": "collector"}) for minor in (-300, *AMOUNTS)),
     (SELLER, "confirm_payment", {"amount_minor": 5_000, "payment_id": "receipt:invented"}),
 ]
 
@@ -35,31 +36,31 @@ def get_billed_minor(harness: OrderHarness) -> int:
     return sum(sale.statement_minor for sale in derive_order_sales(bytes(16), harness.order, lambda _: 0, 0))
 
 
-def test_receipt_reaches_the_statement_only_with_the_acceptance() -> None:
-    harness = place_collected_order(1_000, accepts=False)
-    assert harness.send(BUYER, "payment_receipt", total_minor=2_000, paid_ms=0) is None
-    assert get_billed_minor(harness) == 0
-    harness.send(SELLER, "accept", number="1")
-    assert get_billed_minor(harness) == 2_000
+Step = tuple[OrderSide, str, dict[str, Any]]
+
+
+@settings(FAST_SETTINGS)
+@given(st.lists(st.sampled_from(STEPS), max_size=6), st.sampled_from(AMOUNTS))
+def test_nothing_that_a_seller_has_sent_meanwhile_voids_a_receipt(steps: list[Step], total_minor: int) -> None:
+    harness = place_collected_order(1_000)
+    for side, event, fields in steps:
+        if side is SELLER:
+            harness.send(side, event, **fields, paid_ms=0)
+    assert harness.send(BUYER, "payment_receipt", total_minor=total_minor, paid_ms=0) is None
+    assert get_billed_minor(harness) == total_minor
 
 
 @settings(FAST_SETTINGS)
 @given(st.lists(st.sampled_from(STEPS), min_size=4, max_size=10))
-def test_each_side_can_only_charge_itself(steps: list[tuple[OrderSide, str, dict[str, Any]]]) -> None:
+def test_each_side_can_only_charge_itself(steps: list[Step]) -> None:
     harness = place_collected_order(1_000)
-    least_needed_minor = 2_000
     for side, event, fields in steps:
-        before = harness.order
-        billed_minor = get_billed_minor(harness)
+        before_minor = get_billed_minor(harness)
         harness.send(side, event, **fields, paid_ms=0)
         order = harness.order
-        assert get_billed_minor(harness) == order.collected_minor - order.remitted_minor <= 2_000
-        if side is SELLER:
-            assert get_billed_minor(harness) <= billed_minor
-        direct_minor = sum(payment.amount_minor for payment in order.payments if not payment.payment_id)
-        least_needed_minor = min(least_needed_minor, order.total.total_minor - direct_minor)
-        if order.collected_minor < before.collected_minor:
-            assert side is BUYER
-            assert order.collected_minor >= least_needed_minor
+        after_minor = get_billed_minor(harness)
+        assert after_minor == order.collected_minor - order.remitted_minor <= 2_000
+        assert after_minor <= before_minor if side is SELLER else after_minor >= before_minor
+        assert order.returned_minor <= order.refunded_minor <= order.paid_minor
     _, reasons = reference.reduce_order([parse_message(message.signed.to_bytes()) for message in harness.messages])
     assert reasons == [event.reason for event in harness.order.history]

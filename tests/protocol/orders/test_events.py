@@ -208,7 +208,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
     OrderEventKind.PAYMENT_REMINDER: {"text": "Hello"},
-    OrderEventKind.PAYMENT_RECEIPT: {"offset": True, "transactions": [[1, 1, "cash", "tx1"]]},
+    OrderEventKind.PAYMENT_RECEIPT: {"transactions": [[1, 1, "cash", "tx1"]]},
     OrderEventKind.CORRECT_CUSTOMER: {},
     OrderEventKind.REPORT_PAYMENT: {"method": "cash"},
     **{

@@ -75,6 +75,7 @@ def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mar
     if mark == "joint_payment":
         harness = place_collected_order(price_minor)
         assert harness.send(OrderSide.BUYER, "payment_receipt", total_minor=2 * price_minor, paid_ms=0) is None
+        harness.send(OrderSide.SELLER, "confirm_payment", amount_minor=2 * price_minor, payment_id="receipt:1")
         harness.send(OrderSide.SELLER, "confirm_remittance", amount_minor=price_minor // 2, paid_ms=0)
         harness.send(OrderSide.SELLER, "shipment", shipment=1, status="ready")
     else:
@@ -85,7 +86,7 @@ def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mar
         assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]]) is None
         years.append(min(2, years[-1] + delay))
         if mark == "joint_payment":
-            harness.send(OrderSide.BUYER, "payment_receipt", total_minor=harness.order.total.total_minor, paid_ms=0)
+            assert harness.send(OrderSide.SELLER, "refund", amount_minor=price_minor, method="collector") is None
             years.append(years[-1])
     messages = [
         structs.replace(message, sent_at_ms=message.sent_at_ms + offset * 366 * DAY_MS)

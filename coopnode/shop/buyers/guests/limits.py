@@ -22,7 +22,7 @@ from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent,
 from coopnode.shop.orders import customer_accounts
 from coopnode.shop.orders.automatic_texts import NOT_RESERVED
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import get_balance_minor, is_entered_by_seller, is_on_account
+from coopnode.shop.payments.status import get_payment_status, is_entered_by_seller, is_on_account
 
 LIMITS_KEY = "guest_limits"
 """A `meta` key."""
@@ -54,7 +54,7 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
         for item in order.shipments
     )
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
-    if is_entered_by_seller(order) or (order.receipt_minor and get_balance_minor(order) <= 0):
+    if is_entered_by_seller(order) or (order.is_collected and get_payment_status(order) in ("paid", "refund_due")):
         return False
     if not is_open or "offer" in (order.quote or {}) or (order.paid_minor and order.balance_due_minor <= 0):
         return False
