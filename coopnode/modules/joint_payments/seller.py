@@ -85,32 +85,33 @@ def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
     order = local.order
     if not order.receipt_minor:
         return False
-    with suppress(InvalidInputError):  # The thread is full. Receipts count anyway.
-        for event, amount_minor, _billed_ms in iter_debt_changes(order):
-            if event.kind is OrderEventKind.PAYMENT_RECEIPT and not has_payment(order, status.get_receipt_id(event)):
-                method = status.get_collector_method(order)
-                payment = recording.ReportedTransaction(
-                    status.get_receipt_id(event), amount_minor, order.currency, method, get_paid_ms(order, event)
-                )
-                recording.record_payment(local.mailbox, local.thread_id, payment, order)
-                # The receipt may have crossed a cancellation. Kept, it would exceed the license's limit.
-                _refund_surplus(local, amount_minor)
-                return True
-        # A collector decides on their own refunds when they pay them.
-        return not status.is_through_other_site(order) and _refund_surplus(local, order.collected_minor)
+    for event, amount_minor, _billed_ms in iter_debt_changes(order):
+        payment_id = status.get_receipt_id(event)
+        if event.kind is not OrderEventKind.PAYMENT_RECEIPT or has_payment(order, payment_id):
+            continue
+        method = status.get_collector_method(order)
+        payment = recording.ReportedTransaction(
+            payment_id, amount_minor, order.currency, method, get_paid_ms(order, event)
+        )
+        with suppress(InvalidInputError):  # The thread is full. The receipt counts anyway.
+            recording.record_payment(local.mailbox, local.thread_id, payment, order)
+            _refund_excess(local, amount_minor)
+            return True
     return False
 
 
-def _refund_surplus(local: hooks.LocalOrder, max_minor: int) -> bool:
-    """Have the collector refund what the order does not need, unless new prices are due. Return whether it did."""
+def _refund_excess(local: hooks.LocalOrder, received_minor: int) -> None:
+    """Give back what the order does not need of a receipt, which may have crossed a cancellation.
+
+    Otherwise receipts for canceled orders would get around the license's limit.
+    """
     order = recording.load_sale(local.mailbox.tx, local.mailbox.context, local.thread_id)
-    amount_minor = min(max_minor, order.collected_minor, -order.balance_due_minor)
+    amount_minor = min(received_minor, order.collected_minor, -order.balance_due_minor)
     if amount_minor <= 0 or reprice_after_cancellation(local.mailbox, order):
-        return False
+        return
     body: EventBody = {
         "event": OrderEventKind.REFUND.value,
         "amount_minor": amount_minor,
         "method": status.get_collector_method(order),
     }
     recording.send_seller_event(local.mailbox, order, body)
-    return True

@@ -475,8 +475,7 @@ def test_refund_approved_before_the_month_ends_is_no_advance(coop: CollectingCoo
     coop.import_transfer(cart, 2_380)
     coop.cancel_and_refund("anna", cart)
     set_time(coop.env, "2028-01-05T09:00Z")
-    coop.env.send_event("bert", cart.orders["bert"], "cancel")
-    assert coop.get_balance(cart) == -2_380, "the collector's own refund needs no approval"
+    coop.cancel_and_refund("bert", cart)
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["refunded"] * 2, 0)
 
@@ -536,7 +535,7 @@ def test_reversed_transfer_is_followed_up_until_its_orders_are_canceled(coop: Co
     assert list_tasks(coop) == ["Joint payments to follow up"]
     coop.cancel_and_refund("anna", cart)
     assert list_tasks(coop) == ["Joint payments to follow up"]
-    coop.env.send_event("bert", cart.orders["bert"], "cancel")
+    coop.cancel_and_refund("bert", cart)
     assert (list_tasks(coop), coop.get_debt("anna")) == ([], 0)
 
 
@@ -749,3 +748,13 @@ def test_seller_cannot_hide_a_receipt_behind_a_withheld_message(
     monkeypatch.setattr(collector, "reduce_thread", reduce_before_receipt)
     view = coop.run("bert", schemas.GetJointPayment, reference=cart.reference)
     assert view["orders"][0]["amount"]["minor"] == 1_190
+
+
+@pytest.mark.parametrize("method", ["", "cash"])
+def test_collectors_goodwill_refund_of_their_own_order_counts_once(coop: CollectingCoop, method: str) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    fields = {"method": method} if method else {}
+    view = coop.env.send_event("bert", cart.orders["bert"], "refund", amount_minor=150, **fields)
+    assert [row["amount"]["minor"] for row in view["payment"]["transactions"]] == [1_190, -150]
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid"] * 2, 0 if method else -150)

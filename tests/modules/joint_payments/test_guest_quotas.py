@@ -82,4 +82,6 @@ def test_guest_cannot_take_an_order_out_of_the_payment(
     with pytest.raises(InvalidInputError, match="too often"):
         submit(coop, cart, "bert", action, lines=[[0, 1]])
     submit(coop, cart, "bert", action)
+    if paid_minor:
+        coop.env.send_event("bert", cart.orders["bert"], "refund")
     assert coop.get_balance(cart) == PAN_MINOR - paid_minor
