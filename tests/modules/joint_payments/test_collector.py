@@ -758,3 +758,13 @@ def test_collectors_goodwill_refund_of_their_own_order_counts_once(coop: Collect
     view = coop.env.send_event("bert", cart.orders["bert"], "refund", amount_minor=150, **fields)
     assert [row["amount"]["minor"] for row in view["payment"]["transactions"]] == [1_190, -150]
     assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid"] * 2, 0 if method else -150)
+
+
+async def test_refund_that_is_due_does_not_hold_up_the_rest_of_the_order(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
+    async with serve_member(coop.env.net, "anna") as node:
+        admin = await log_in_admin(node)
+        text = parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
+    assert text.index("Refund due") < text.index("More actions") < text.index("Fulfill items")
