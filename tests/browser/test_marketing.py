@@ -37,10 +37,7 @@ async def test_member_starts_a_campaign_and_proposes_an_advertisement(page: Page
         await page.get_by_label("SKUs").first.fill("flour")
         await page.get_by_label("Percentage off").fill("10")
         await page.get_by_role("button", name="Join campaign").click()
-        await page.get_by_label("Title").fill("Winter baking days")
-        await page.get_by_label("Image", exact=True).set_input_files(image)
-        await page.get_by_role("button", name="Save changes").click()
-        await expect(page.get_by_role("heading", level=1)).to_have_text("Winter baking days")
+        await expect(page.get_by_role("heading", name="Your results")).to_be_visible()
         await check_page(page, "admin-campaign")
 
         await page.get_by_role("link", name="Poster").click()

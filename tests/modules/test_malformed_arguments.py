@@ -97,8 +97,6 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "campaign.leave": {"campaign": "Harvest"},
     "campaign.list": {},
     "campaign.propose": {"campaign": "Harvest", "budget": "5", "to": "a"},
-    "campaign.set": {"campaign": "Harvest", "title": "Harvest", "text": "a", "image": ""}
-    | dict.fromkeys(("remove_image", "unfeature"), False),
     "campaign.show": {"campaign": "Harvest"},
     "advertisement.add": {"contribution": "a", "title": "a", "url": "https://a", "image": "", "last_day": "2099-01-01"},
     "advertisement.list": {},

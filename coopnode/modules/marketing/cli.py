@@ -47,25 +47,11 @@ def _store_image(state: CliContext, file: IO[bytes]) -> str:
 @click.option("--image", type=click.File("rb"), help="An image.")
 @click.option("--code-prefix", default="", help="How the discount code begins. Default: the title's first word.")
 def add_campaign(state: CliContext, /, image: IO[bytes] | None, **fields: Any) -> None:
-    """Start a campaign that all members can join. Its dates and code cannot be changed afterwards."""
+    """Start a campaign that all members can join. It cannot be edited, because they join it as it is."""
     request = campaigns.AddCampaign(image=_store_image(state, image) if image else "", **fields)
     result = state.execute_and_broadcast(request)
     output.exit_if_json(result)
     output.print_line(f"Started at {result.path}. Add your offer with `coopnode discount campaign join {result.code}`.")
-
-
-@add_command(campaign, "set", "coopnode discount campaign set 'Harvest weak' --title 'Harvest week'")
-@click.argument("campaign")
-@click.option("--title", help="A new title.")
-@click.option("--text", help="Description, in Markdown.")
-@click.option("--image", type=click.File("rb"), help="An image.")
-@click.option("--remove-image", is_flag=True, help="Show no image.")
-@click.option("--unfeature", is_flag=True, help="Confirm that it leaves the home pages until the members vote again.")
-def edit_campaign(state: CliContext, /, image: IO[bytes] | None, **fields: Any) -> None:
-    """Edit a CAMPAIGN that you have started. Leaving it withdraws your text and image."""
-    request = campaigns.EditCampaign(image=_store_image(state, image) if image else None, **fields)
-    output.exit_if_json(state.execute_and_broadcast(request))
-    output.print_line("Saved.")
 
 
 @add_command(

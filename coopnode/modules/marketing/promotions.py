@@ -39,9 +39,8 @@ def get_today(context: NodeContext) -> str:
 
 
 def get_image_path(promotion: SharedPromotion[PromotionContent]) -> str:
-    """Return where every site serves the image, or "". It changes with the image, which browsers keep for a year."""
-    image = promotion.content.image
-    return f"/promotions/{promotion.id}/image?v={image.digest.hex()[:16]}" if image else ""
+    """Return where every site serves the image, or "" if there is none."""
+    return f"/promotions/{promotion.id}/image" if promotion.content.image else ""
 
 
 def load_promotions(
@@ -77,16 +76,14 @@ def add_promotion(tx: Transaction, context: NodeContext, content: PromotionConte
     return promotion_id
 
 
-def publish_copy(
-    tx: Transaction, context: NodeContext, encoded: bytes, discount_key: bytes = b"", edit: bytes = b""
-) -> None:
+def publish_copy(tx: Transaction, context: NodeContext, encoded: bytes, discount_key: bytes = b"") -> None:
     """Publish or replace this member's copy of a promotion. Raises InvalidInputError."""
     key = compute_id(encoded).encode()
     if len(own_records.get_own_records(tx, context, PROMOTION).keys() | {key}) > MAX_PROMOTIONS:
         raise InvalidInputError(
             "You have {limit} campaigns and advertisements. Remove an old one first.", limit=MAX_PROMOTIONS
         )
-    record = own_records.omit_empty({"content": encoded, "discount_key": discount_key, "edit": edit})
+    record = own_records.omit_empty({"content": encoded, "discount_key": discount_key})
     own_records.publish_records(tx, context, [(PROMOTION, key, record)])
 
 
@@ -99,14 +96,14 @@ def parse_content(context: NodeContext, title: str, first_day: str, last_day: st
     """Parse user input. Raises InvalidInputError."""
     parse_period_ms(first_day, last_day, context.config.zone, context.env.now_ms())
     return PromotionContent(
-        parse_title(title),
+        _parse_title(title),
         parse_date(first_day, "first_day").isoformat() if first_day else get_today(context),
         parse_date(last_day, "last_day").isoformat(),
-        parse_image(context, image),
+        _parse_image(context, image),
     )
 
 
-def parse_title(text: str) -> str:
+def _parse_title(text: str) -> str:
     """Return a title on one line. Raises InvalidInputError."""
     title = " ".join(text.split())
     if not 1 <= len(title) <= MAX_TITLE_CHARS:
@@ -114,7 +111,7 @@ def parse_title(text: str) -> str:
     return title
 
 
-def parse_image(context: NodeContext, digest: str) -> PromotionImage | None:
+def _parse_image(context: NodeContext, digest: str) -> PromotionImage | None:
     """Return the uploaded image with a hex hash, or None if that is empty. Raises InvalidInputError."""
     if not digest:
         return None

@@ -14,12 +14,10 @@ from coopnode.protocol.catalog.promotions import PromotionDecision, parse_decisi
 from coopnode.protocol.governance.effects import MOTION
 
 
-def find_approved_proposer(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str, version: str = ""
-) -> bytes | None:
-    """Return who proposed the latest decision about the promotion at *path*, or None unless it shows this version."""
+def find_approved_proposer(tx: Transaction, context: NodeContext, catalog: CatalogReader, path: str) -> bytes | None:
+    """Return who proposed the latest decision about the promotion at *path*, or None unless it is to be shown."""
     proposers = catalog.get_or_compute("promotion decisions", lambda: _load_latest_decisions(tx, context))
-    return proposers.get(PromotionDecision(path, is_shown=True, version=version))
+    return proposers.get(PromotionDecision(path, is_shown=True))
 
 
 def _load_latest_decisions(tx: Transaction, context: NodeContext) -> dict[PromotionDecision, bytes]:

@@ -1,8 +1,7 @@
 """Promotions: the catalog records of campaigns and advertisements. See protocol/spec/catalog.md, section 1.15.
 
-A promotion's ID is the hash of its content, so nobody can change the dates and code that others have joined. Everyone
-who takes part publishes a copy, so nobody can take it away from the others either. The copy of a campaign's starter can
-carry an edit of its title, text and image.
+A promotion's ID is the hash of its content, so nobody can change what others have joined or voted for. Everyone who
+takes part publishes a copy, so nobody can take it away from the others either.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from hashlib import sha256
 from typing import Annotated, Generic, Literal, NamedTuple, TypeVar
 
 import msgspec
-from msgspec import Meta, Struct, structs
+from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 MAX_TITLE_CHARS = 100
@@ -31,8 +30,7 @@ _CODE_LETTERS = "BCDFGHJKMNPRSTXZ"
 """One for each hex digit. Without vowels and digits, they spell no word or year."""
 _DECISION_LINE = re.compile(
     r"(?P<verb>Show|Stop showing) \[this promotion\]"
-    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})(\?version=(?P<version>[0-9a-f]{32}))?\)"
-    r" on every site\."
+    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})\) on every site\."
 )
 
 
@@ -68,16 +66,6 @@ class CampaignContent(PromotionContent, frozen=True, tag="campaign"):
 
     text: _Text
     code_prefix: Annotated[str, Meta(pattern=CODE_PREFIX_PATTERN)]
-    starter: _MemberId | None = None
-    """Who may edit it."""
-
-
-class CampaignEdit(Struct, frozen=True):
-    """What a starter can replace. No offer depends on it."""
-
-    title: _Title
-    text: _Text
-    image: PromotionImage | None
 
 
 class AdvertisementContent(PromotionContent, frozen=True, tag="advertisement"):
@@ -91,7 +79,6 @@ class AdvertisementContent(PromotionContent, frozen=True, tag="advertisement"):
 class _PromotionRecord(Struct, frozen=True):
     content: bytes
     discount_key: bytes = b""
-    edit: bytes = b""
 
 
 ContentT = TypeVar("ContentT", bound=PromotionContent, covariant=True)
@@ -106,13 +93,6 @@ class SharedPromotion(Struct, Generic[ContentT], frozen=True):
     """The content as it was hashed, with any fields that this release does not know."""
     publishers: dict[bytes, bytes]
     """By member ID, the key of the member's discount code, which is empty if they make no offer."""
-    edit: bytes = b""
-    """The encoded `CampaignEdit` that has been applied to `content`, if any."""
-
-    @property
-    def version(self) -> str:
-        """A hash that changes with each edit."""
-        return compute_id(self.encoded + self.edit)
 
 
 def merge_copies(
@@ -123,8 +103,7 @@ def merge_copies(
     for member_id, key, value in records:
         if copy := decode_promotion(member_id, key, value, kind):
             earlier = promotions.get(copy.id, copy)
-            shown = copy if copy.edit else earlier
-            promotions[copy.id] = replace(shown, publishers=earlier.publishers | copy.publishers)
+            promotions[copy.id] = replace(copy, publishers=earlier.publishers | copy.publishers)
     return promotions
 
 
@@ -139,24 +118,7 @@ def decode_promotion(
         return None
     if not isinstance(content, kind) or key != compute_id(record.content).encode():
         return None
-    promotion = SharedPromotion(key.decode(), content, record.content, {member_id: record.discount_key})
-    is_starter = isinstance(content, CampaignContent) and content.starter == member_id
-    return _apply_edit(promotion, record.edit) if is_starter and record.edit else promotion
-
-
-def _apply_edit(campaign: SharedPromotion[ContentT], encoded: bytes) -> SharedPromotion[ContentT]:
-    try:
-        edit = msgspec.msgpack.decode(encoded, type=CampaignEdit)
-    except _DECODING_ERRORS:
-        return campaign
-    content = replace(campaign.content, **structs.asdict(edit))
-    return SharedPromotion(campaign.id, content, campaign.encoded, campaign.publishers, encoded)
-
-
-def encode_edit(campaign: SharedPromotion[CampaignContent], edit: CampaignEdit) -> bytes:
-    """Return an edit for `publish_copy`. It is empty if it restores the original, so a vote for that counts again."""
-    original = msgspec.msgpack.decode(campaign.encoded, type=CampaignEdit)
-    return b"" if edit == original else msgspec.msgpack.encode(edit)
+    return SharedPromotion(key.decode(), content, record.content, {member_id: record.discount_key})
 
 
 def compute_id(encoded: bytes) -> str:
@@ -174,21 +136,18 @@ class PromotionDecision(NamedTuple):
 
     path: str
     is_shown: bool
-    version: str
-    """Of a campaign, so that its starter cannot put something else on every home page afterwards."""
 
 
-def format_decision(path: str, details: str, *, is_shown: bool, version: str = "") -> str:
+def format_decision(path: str, details: str, *, is_shown: bool) -> str:
     """Return the text of a proposal for a `PromotionDecision`."""
     verb = "Show" if is_shown else "Stop showing"
-    link = f"{path}?version={version}" if version else path
-    return f"{verb} [this promotion]({link}) on every site.\n\n{details}"
+    return f"{verb} [this promotion]({path}) on every site.\n\n{details}"
 
 
 def parse_decision(text: str) -> PromotionDecision | None:
     """Return what a proposal's text decides, or None if it is not about a promotion."""
     match = _DECISION_LINE.fullmatch(text.partition("\n")[0].rstrip())
-    return PromotionDecision(match["path"], match["verb"] == "Show", match["version"] or "") if match else None
+    return PromotionDecision(match["path"], match["verb"] == "Show") if match else None
 
 
 def _is_calendar_day(text: str) -> bool:

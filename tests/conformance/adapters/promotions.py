@@ -30,11 +30,7 @@ def _describe(promotion: SharedPromotion[PromotionContent]) -> VectorOutput:
         "publishers": {member.hex(): key.hex() for member, key in promotion.publishers.items()},
     }
     if isinstance(content, CampaignContent):
-        view |= {
-            "text": content.text,
-            "code": get_code(cast("SharedPromotion[CampaignContent]", promotion)),
-            "version": promotion.version,
-        }
+        view |= {"text": content.text, "code": get_code(cast("SharedPromotion[CampaignContent]", promotion))}
     return view
 
 

@@ -37,10 +37,14 @@ def check_day(value: Any) -> None:
 
 
 BYTES = binary(0, 16_384)
-TITLE_AND_IMAGE = {"title": matching(".{1,100}"), "image": nil_or(tuple_of(binary(20), binary(32)))}
-COMMON = TITLE_AND_IMAGE | {"kind": one_of("campaign", "advertisement"), "first_day": check_day, "last_day": check_day}
-EDITABLE = TITLE_AND_IMAGE | {"text": matching(".{0,3000}")}
-CAMPAIGN = EDITABLE | {"code_prefix": matching("[A-Z0-9]{1,20}")}
+COMMON = {
+    "kind": one_of("campaign", "advertisement"),
+    "title": matching(".{1,100}"),
+    "first_day": check_day,
+    "last_day": check_day,
+    "image": nil_or(tuple_of(binary(20), binary(32))),
+}
+CAMPAIGN = {"text": matching(".{0,3000}"), "code_prefix": matching("[A-Z0-9]{1,20}")}
 ADVERTISEMENT = {
     "sponsor": matching(".{1,200}"),
     "url": matching("https?://(?=[A-Za-z0-9.:-]+(?:[/?#]|$))[A-Za-z0-9][!-~]{0,400}"),
@@ -59,26 +63,21 @@ def compute_id(data: bytes) -> str:
 
 
 def read_record(key: str, value: bytes) -> Any:
-    record = read_map(value, {"content": BYTES}, discount_key=BYTES, edit=BYTES)
+    record = read_map(value, {"content": BYTES}, discount_key=BYTES)
     require(key == compute_id(record["content"]), "out_of_range")
     if read_map(record["content"], COMMON)["kind"] == "campaign":
-        read_map(record["content"], CAMPAIGN, starter=nil_or(binary(20)))
+        read_map(record["content"], CAMPAIGN)
     else:
         read_map(record["content"], ADVERTISEMENT)
     return record
 
 
 def describe(key: str, copies: dict[bytes, Any]) -> VectorOutput:
-    data = next(iter(copies.values()))["content"]
-    content = read_map(data, COMMON)
+    content = read_map(next(iter(copies.values()))["content"], COMMON)
     campaign = {}
     if content["kind"] == "campaign":
-        edit = copies.get(content.get("starter"), {}).get("edit", b"")
-        with suppress(RejectionError):
-            content |= {name: value for name, value in read_map(edit, EDITABLE).items() if name in EDITABLE}
-            data += edit
         ending = key[:4].translate(str.maketrans("0123456789abcdef", "BCDFGHJKMNPRSTXZ"))
-        campaign = {"text": content["text"], "code": f"{content['code_prefix']}-{ending}", "version": compute_id(data)}
+        campaign = {"text": content["text"], "code": f"{content['code_prefix']}-{ending}"}
     return {
         "title": content["title"],
         "days": [content["first_day"], content["last_day"]],
@@ -100,8 +99,7 @@ def op_promotions(inputs: VectorInput) -> VectorOutput:
 def op_promotion_decision(inputs: VectorInput) -> VectorOutput:
     verb, _, rest = inputs["text"].split("\n")[0].rstrip().partition(" [this promotion](")
     link, _, ending = rest.partition(")")
-    is_link = re.fullmatch(r"(/campaigns/|/admin/advertisements#)[0-9a-f]{32}(\?version=[0-9a-f]{32})?", link)
+    is_link = re.fullmatch(r"(/campaigns/|/admin/advertisements#)[0-9a-f]{32}", link)
     if verb not in ("Show", "Stop showing") or not is_link or ending != " on every site.":
         return {"decision": None}
-    path, _, version = link.partition("?version=")
-    return {"decision": [path, verb == "Show", version]}
+    return {"decision": [link, verb == "Show"]}

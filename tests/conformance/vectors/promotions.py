@@ -13,7 +13,7 @@ from tests.conformance.vectors.messaging import omit_field
 ANNA = make_member_id("anna")
 BERT = make_member_id("bert")
 COMMON = {"title": "Harvest", "first_day": "2027-10-01", "last_day": "2027-10-31", "image": None}
-CAMPAIGN = {**COMMON, "kind": "campaign", "text": "Fresh in.", "code_prefix": "HARVEST", "starter": ANNA}
+CAMPAIGN = {**COMMON, "kind": "campaign", "text": "Fresh in.", "code_prefix": "HARVEST"}
 ADVERTISEMENT = {
     **COMMON,
     "kind": "advertisement",
@@ -46,7 +46,6 @@ def _make(name: str, description: str, titles: list[Any], *records: list[str]) -
 def _iter_content_vectors() -> Iterator[Vector]:
     valid: dict[str, dict[str, Any]] = {
         "campaign": CAMPAIGN,
-        "campaign without a starter": omit_field(CAMPAIGN, "starter"),
         "longest title and prefix": CAMPAIGN | {"title": "é" * 100, "code_prefix": "A1" * 10},
         "unknown field": CAMPAIGN | {"color": "red"},
         "advertisement": ADVERTISEMENT,
@@ -66,7 +65,6 @@ def _iter_content_vectors() -> Iterator[Vector]:
         "image row too long": CAMPAIGN | {"image": [ANNA, bytes(32), 0]},
         "lowercase prefix": CAMPAIGN | {"code_prefix": "a"},
         "prefix too long": CAMPAIGN | {"code_prefix": "A" * 21},
-        "short starter": CAMPAIGN | {"starter": bytes(19)},
         "empty sponsor": ADVERTISEMENT | {"sponsor": ""},
         "script as url": ADVERTISEMENT | {"url": "javascript:a"},
         "url without a host": ADVERTISEMENT | {"url": "https:///a"},
@@ -84,35 +82,23 @@ def _iter_content_vectors() -> Iterator[Vector]:
 
 def _iter_copy_vectors() -> Iterator[Vector]:
     original = ["Harvest"]
-    edited = ["Harvest week"]
     offer = _make_record(BERT, CAMPAIGN, discount_key=make_bytes("discount key", 32))
     altered = _make_record(ANNA, CAMPAIGN | EDIT, _compute_id(CAMPAIGN))
-
-    def edit(fields: object, member: bytes = ANNA, content: object = CAMPAIGN) -> list[str]:
-        return _make_record(member, content, edit=encode(fields))
 
     yield _make("joined", "copies are one promotion", original, _make_record(ANNA, CAMPAIGN), offer)
     yield _make("starter gone", "any copy keeps it", original, offer)
     yield _make("altered copy", "its key is not its hash", original, altered, offer)
-    yield _make("edit", "changes the version, but not the ID or code", edited, edit(EDIT), offer)
-    yield _make("edit read last", "the order of records does not matter", edited, offer, edit(EDIT))
-    yield _make(
-        "edit of the terms", "dates and code stay", edited, edit(EDIT | {"last_day": "2099-01-01", "code_prefix": "A"})
-    )
-    yield _make("edit by another member", "is ignored", original, edit(EDIT, BERT))
-    yield _make("incomplete edit", "is ignored", original, edit(omit_field(EDIT, "text")))
-    yield _make("edit of an advertisement", "is ignored", original, edit(EDIT, ANNA, ADVERTISEMENT | {"starter": ANNA}))
+    yield _make("unknown field of a copy", "changes nothing", original, _make_record(ANNA, CAMPAIGN, edit=encode(EDIT)))
 
 
 def _iter_decision_vectors() -> Iterator[Vector]:
-    version = _compute_id(CAMPAIGN)
-    campaign = f"/campaigns/{version}"
+    campaign = f"/campaigns/{_compute_id(CAMPAIGN)}"
     advertisement = f"/admin/advertisements#{_compute_id(ADVERTISEMENT)}"
     line = "{} [this promotion]({}) on every site.".format
     cases = {
-        "show a campaign": (line("Show", f"{campaign}?version={version}") + "\r\nWhy not?", [campaign, True, version]),
-        "stop a campaign": (line("Stop showing", campaign), [campaign, False, ""]),
-        "show an advertisement": (line("Show", advertisement), [advertisement, True, ""]),
+        "show a campaign": (line("Show", campaign) + "\r\nWhy not?", [campaign, True]),
+        "stop a campaign": (line("Stop showing", campaign), [campaign, False]),
+        "show an advertisement": (line("Show", advertisement), [advertisement, True]),
         "decision on the second line": ("Never:\n" + line("Show", advertisement), None),
         "words after the decision": (line("Show", advertisement) + " Or not.", None),
         "link to another site": (line("Show", f"//example{campaign}"), None),

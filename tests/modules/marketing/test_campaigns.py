@@ -133,44 +133,39 @@ def test_joining_takes_neither_anothers_product_nor_a_private_code(env: OrderEnv
     assert [code["discount_bp"] for code in env.net.run_operation("bert", rpc(ListDiscountCodes))["codes"]] == [5_000]
 
 
-def test_starter_who_leaves_takes_only_their_text_along(env: OrderEnvironment) -> None:
+@pytest.mark.parametrize("is_voted", [False, True])
+def test_starter_cannot_replace_or_withdraw_what_others_have_joined(env: OrderEnvironment, is_voted: bool) -> None:
+    if is_voted:
+        pass_proposal(env)
     before = get_campaign(env)
+    assert (before["text"], before["is_featured"]) == ("Fresh in.", is_voted)
+    content = env.net.run_operation("cara", lambda tx, context: CampaignReader(tx, context).require("Harvest").encoded)
 
-    def alter(tx: Transaction, context: NodeContext) -> None:
-        campaign = CampaignReader(tx, context).require("Harvest")
-        record = {"content": campaign.encoded.replace(b"Fresh", b"Stale")}
-        own_records.publish_records(tx, context, [(promotions.PROMOTION, campaign.id.encode(), record)])
+    def publish(record: dict[str, bytes]) -> None:
+        rows = [(promotions.PROMOTION, before["id"].encode(), record)]
+        env.net.run_operation("cara", lambda tx, context: own_records.publish_records(tx, context, rows))
 
-    env.net.run_operation("cara", alter)
-    assert run(env, "cara", schemas.GetCampaign)["is_participant"] is False
-    assert get_campaign(env) == before | {"publisher_names": ["anna"], "author_name": "", "text": ""}
+    publish({"content": content, "edit": encode({"title": "Harvest", "text": "Stale.", "image": None})})
+    assert get_campaign(env) == before
+    publish({"content": content.replace(b"Fresh", b"Stale")})
+    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
     run(env, "cara", schemas.LeaveCampaign)
-    assert get_campaign(env) == before | {"publisher_names": ["anna"], "author_name": "", "text": ""}
+    assert get_campaign(env) == before | {"publisher_names": ["anna"]}
     env.net.run_operation("anna", rpc(RemoveDiscountCode), code=before["code"])
     assert not get_campaign(env)["offers"]
 
 
-def test_only_the_starter_edits_and_all_offers_stay(env: OrderEnvironment) -> None:
-    run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
-    edited = get_campaign(env) | {"text": "Just in."}
-    with pytest.raises(NodeError, match="Only the member who started"):
-        run(env, "anna", schemas.EditCampaign, text="Mine.")
-    run(env, "cara", schemas.EditCampaign, text="Just in.")
-    assert get_campaign(env) == edited
-    run(env, "cara", schemas.JoinCampaign, skus=["flour"], percent="5")
-    assert get_campaign(env) == edited
-
-
-def test_latest_vote_features_only_the_version_that_it_names(env: OrderEnvironment) -> None:
-    pass_proposal(env)
-    with pytest.raises(NodeError, match="leaves the home pages"):
-        run(env, "cara", schemas.EditCampaign, text="Just in.")
-    for text, is_featured in (("Just in.", False), ("Fresh in.", True), ("Just in.", False)):
-        run(env, "cara", schemas.EditCampaign, text=text, unfeature=True)
-        assert get_campaign(env)["is_featured"] is is_featured
-    pass_proposal(env)
-    assert get_campaign(env)["is_featured"]
-    assert not run(env, "cara", schemas.EditCampaign, text="Fresh in.", unfeature=True)["is_featured"]
+async def test_site_lists_only_what_its_shop_has_joined_or_the_members_have_voted_for(env: OrderEnvironment) -> None:
+    campaign = get_campaign(env)
+    pages = ("/", "/market", "/campaigns", "/api/v1/campaigns")
+    async with serve_member(env.net, "bert") as node:
+        admin = await log_in_admin(node)
+        assert not any([campaign["path"] in (await admin.get(page)).text for page in pages])
+        assert "Fresh in." in parse_page(await node.get(f"{campaign['path']}/offers")).text
+        await node.perform(rpc(schemas.JoinCampaign), campaign="Harvest", skus=["flour"], percent="5")
+        assert [campaign["path"] in (await admin.get(page)).text for page in pages] == [False, False, True, True]
+        await node.perform(rpc(schemas.LeaveCampaign), campaign="Harvest")
+        assert campaign["path"] not in (await admin.get("/campaigns")).text
 
 
 def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: OrderEnvironment) -> None:
@@ -181,7 +176,7 @@ def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: Order
 
 def test_only_an_explicit_motion_features_a_campaign(env: OrderEnvironment) -> None:
     campaign = get_campaign(env)
-    text = format_decision(campaign["path"], "", is_shown=True, version=campaign["id"])
+    text = format_decision(campaign["path"], "", is_shown=True)
     voting.run_poll(env.net, ALL_YES, text=f"Let us never do this:\n{text}")
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "Never"), text=text, options=["Now", "Never"])
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "no"), text=text)
@@ -228,10 +223,6 @@ async def test_admin_pages_start_join_propose_and_leave(env: OrderEnvironment) -
         proposal = await admin.get((await admin.post_form(f"{path}/propose")).headers["Location"])
         (link,) = (href for href in parse_page(proposal).attribute_values("a", "href") if href.startswith(public_path))
         assert (await node.get(link)).status == 303
-        assert "Enter a title" in parse_page(await admin.post_form(f"{path}/edit", title=" "), 400).text
-        await admin.post_form(f"{path}/edit", title="Spring fair", text="")
-        assert "Spring fair" in parse_page(await node.get(f"{public_path}/poster")).text
-        assert "edited since the proposal" in parse_page(await node.get(link), 404).text
         await admin.post_form(f"{path}/leave")
         assert (await node.get(public_path)).status == 404
 
@@ -263,7 +254,8 @@ async def test_poster_of_a_shop_behind_a_router_names_a_public_site(env: OrderEn
         env.net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     env.net.run_operation("cara", lambda tx, context: context.publish_contact(tx, ["https://cara.example"]))
     async with serve_member(env.net) as node:
-        assert "https://cara.example/campaigns" in parse_page(await node.get("/campaigns/Harvest/poster")).text
+        poster = parse_page(await node.get("/campaigns/Harvest/poster"))
+    assert f"https://cara.example/campaigns/{get_campaign(env)['code']}" in poster.text
 
 
 async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(env: OrderEnvironment) -> None:
@@ -275,7 +267,7 @@ async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(en
     async with serve_member(env.net) as node:
         assert campaign["id"] in (await node.get(f"/campaigns/{campaign['code']}")).headers["Location"]
         page = parse_page(await node.get(f"{fake['path']}/offers"))
-    assert "run by cara. Its title and text are by cara. Pay here" in page.text
+    assert "run by cara. Pay here" in page.text
     assert "evil" not in str(page.attribute_values("a", "href"))
 
 

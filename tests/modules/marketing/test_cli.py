@@ -29,8 +29,6 @@ def test_campaign_is_started_joined_and_proposed(member: NodeCli, options: tuple
         code in member.invoke("discount", "campaign", "join", code.lower(), "--percent", "10", "--sku", "flour").stdout
     )
     assert "10 %" in member.invoke("discount", "campaign", "show", "harvest week").stdout
-    assert member.run_json("discount", "campaign", "set", code, "--title", "Harvest days")["image_path"]
-    assert not member.run_json("discount", "campaign", "set", "Harvest days", "--remove-image")["image_path"]
     assert "vote cast" in member.invoke("discount", "campaign", "propose", code).stdout
     member.run_json("discount", "campaign", "leave", code)
     assert "No campaigns yet" in member.invoke("discount", "campaign", "list").stdout

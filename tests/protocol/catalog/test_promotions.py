@@ -1,4 +1,4 @@
-"""The records of campaigns, their edits, and the decisions about them."""
+"""The records of campaigns and the decisions about them."""
 
 from __future__ import annotations
 
@@ -8,32 +8,27 @@ from itertools import product
 import pytest
 
 from coopnode.protocol.catalog import promotions
-from coopnode.protocol.catalog.promotions import CampaignContent, CampaignEdit, SharedPromotion
+from coopnode.protocol.catalog.promotions import CampaignContent
 from coopnode.protocol.encoding import encode
 
 STARTER = b"a" * 20
 OTHER = b"b" * 20
 WORDING = {"title": "Harvest", "text": "", "image": None}
 DAYS = {"first_day": "2027-10-01", "last_day": "2027-10-31"}
-CONTENT = encode({**WORDING, **DAYS, "kind": "campaign", "code_prefix": "A", "starter": STARTER})
+CONTENT = encode({**WORDING, **DAYS, "kind": "campaign", "code_prefix": "A"})
 KEY = promotions.compute_id(CONTENT).encode()
 
 
-def read_campaign(edits: dict[bytes, bytes]) -> SharedPromotion[CampaignContent]:
-    records = [(member, KEY, encode({"content": CONTENT, "edit": edit})) for member, edit in edits.items()]
+def read_campaign(*members: bytes) -> promotions.SharedPromotion[CampaignContent]:
+    records = [(member, KEY, encode({"content": CONTENT, "discount_key": member})) for member in members]
     (campaign,) = promotions.merge_copies(records, CampaignContent).values()
     return campaign
 
 
-def test_only_the_starters_valid_edit_applies() -> None:
-    original = read_campaign({STARTER: b"", OTHER: b""})
-    edit = promotions.encode_edit(original, CampaignEdit("Fair", "", None))
-    assert read_campaign({STARTER: b"damaged", OTHER: edit}) == original
-    edited = read_campaign({STARTER: edit, OTHER: b""})
-    assert edited.content.title == "Fair"
-    assert edited.version != original.version
-    assert promotions.get_code(edited) == promotions.get_code(original)
-    assert promotions.encode_edit(edited, CampaignEdit("Harvest", "", None)) == b""
+def test_copies_are_one_campaign_with_one_code() -> None:
+    campaign = read_campaign(STARTER, OTHER)
+    assert campaign.publishers == {STARTER: STARTER, OTHER: OTHER}
+    assert promotions.get_code(campaign) == promotions.get_code(read_campaign(OTHER))
 
 
 def test_damaged_and_altered_copies_are_absent() -> None:
@@ -42,7 +37,7 @@ def test_damaged_and_altered_copies_are_absent() -> None:
 
 
 def test_period_includes_both_days() -> None:
-    content = read_campaign({OTHER: b""}).content
+    content = read_campaign(OTHER).content
     days = ("2027-09-30", *DAYS.values(), "2027-11-01")
     assert list(map(content.get_phase, days)) == ["upcoming", "running", "running", "ended"]
 
@@ -61,6 +56,6 @@ def test_days_are_those_of_the_calendar() -> None:
 
 def test_decision_is_on_the_first_line() -> None:
     path = f"/campaigns/{KEY.decode()}"
-    text = promotions.format_decision(path, "Why not?", is_shown=True, version="0" * 32)
-    assert promotions.parse_decision(text) == (path, True, "0" * 32)
+    text = promotions.format_decision(path, "Why not?", is_shown=True)
+    assert promotions.parse_decision(text) == (path, True)
     assert promotions.parse_decision(f"Never:\n{text}") is None

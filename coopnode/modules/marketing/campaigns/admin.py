@@ -1,4 +1,4 @@
-"""Admin pages for starting, editing and joining campaigns."""
+"""Admin pages for starting and joining campaigns."""
 
 from __future__ import annotations
 
@@ -29,26 +29,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         campaign = await admin.execute(request, parse_form(schemas.AddCampaign, form, image=digest.hex()))
         return see_other(f"{PATH}/{campaign.id}", done=SAVED)
 
-    async def edit_campaign(request: web.Request, form: Form) -> web.StreamResponse:
-        """Save a campaign's title, text and image."""
-        digest = await uploader.store_form_file(request) or b""
-        edit = parse_form(schemas.EditCampaign, form, campaign=request.match_info["campaign"], image=digest.hex())
-        campaign = await admin.execute(request, edit)
-        return see_other(f"{PATH}/{campaign.id}", done=SAVED)
-
     async def load_campaign(request: web.Request, form: Form) -> PageValues:
         """Show a campaign with this shop's offer and results."""
         report = await admin.execute(request, schemas.GetCampaign(request.match_info["campaign"]))
         saved = to_code_form(report.own_offer) if report.own_offer else {}
-        wording = {"title": report.campaign.title, "text": report.campaign.text}
-        return {**asdict(report), "form": {**saved, **wording, **form}}
+        return {**asdict(report), "form": {**saved, **form}}
 
     overview = AdminPage(admin, PATH, "admin/campaigns.html", schemas.ListCampaigns, inputs=schemas.AddCampaign)
     yield overview.route(schemas.ListCampaigns)
     yield overview.form("", add_campaign, schemas.AddCampaign, max_bytes=MAX_UPLOAD_BYTES)
     page = AdminPage(admin, PATH + "/{campaign}", "admin/campaign.html", load_campaign, inputs=schemas.JoinCampaign)
     yield page.route(schemas.GetCampaign)
-    yield page.form("/edit", edit_campaign, schemas.EditCampaign, max_bytes=MAX_UPLOAD_BYTES)
     yield page.action("/join", schemas.JoinCampaign, SAVED)
     yield page.action("/leave", schemas.LeaveCampaign, REMOVED, to=PATH)
     yield operation_route(admin, f"{page.path}/propose", schemas.ProposeCampaign, "/votes/{result.id}", PROPOSED)

@@ -1,4 +1,4 @@
-"""Start, edit, join and leave campaigns, propose them to the members, and report this shop's results."""
+"""Start, join and leave campaigns, propose them to the members, and report this shop's results."""
 
 from __future__ import annotations
 
@@ -29,8 +29,6 @@ from coopnode.protocol.catalog.promotions import (
     CODE_PREFIX_PATTERN,
     MAX_TEXT_CHARS,
     CampaignContent,
-    CampaignEdit,
-    encode_edit,
     format_decision,
     get_code,
 )
@@ -63,7 +61,6 @@ def get_campaign(tx: Transaction, context: NodeContext, request: schemas.GetCamp
     return schemas.CampaignReport(
         campaign=reader.build_view(campaign),
         is_participant=context.member_id in campaign.publishers,
-        is_starter=campaign.content.starter == context.member_id,
         own_offer=None if own is None else build_code_view(tx, context, own),
         results=_sum_sales(tx, get_code(campaign)),
     )
@@ -76,33 +73,10 @@ def add_campaign(tx: Transaction, context: NodeContext, request: schemas.AddCamp
     prefix = normalize_code(request.code_prefix) or _suggest_prefix(common.title)
     if not re.match(CODE_PREFIX_PATTERN, prefix):
         raise InvalidInputError("Use up to 20 letters from A to Z and digits.").for_field("code_prefix")
-    content = CampaignContent(**asdict(common), text=text, code_prefix=prefix, starter=context.member_id)
+    content = CampaignContent(**asdict(common), text=text, code_prefix=prefix)
     campaign_id = promotions.add_promotion(tx, context, content)
     reader = CampaignReader(tx, context)
     return reader.build_view(reader.require(campaign_id))
-
-
-def edit_campaign(tx: Transaction, context: NodeContext, request: schemas.EditCampaign) -> CampaignSchema:
-    """Change a campaign's title, text or image. Its link, code, dates and offers stay. Raises NodeError."""
-    campaign = _require_open(tx, context, request.campaign)
-    content = campaign.content
-    if content.starter != context.member_id:
-        raise NodeError("Only the member who started this campaign can edit it.")
-    kept_image = None if request.remove_image else content.image
-    edit = CampaignEdit(
-        title=content.title if request.title is None else promotions.parse_title(request.title),
-        text=content.text if request.text is None else _parse_text(request.text),
-        image=promotions.parse_image(context, request.image) if request.image else kept_image,
-    )
-    encoded = encode_edit(campaign, edit)
-    is_featured = CampaignReader(tx, context).build_view(campaign).is_featured
-    if is_featured and encoded != campaign.edit and not request.unfeature:
-        raise InvalidInputError(
-            "The members voted for this campaign as it is. To edit it, confirm that it leaves the home pages."
-        ).for_field("unfeature")
-    promotions.publish_copy(tx, context, campaign.encoded, campaign.publishers.get(context.member_id, b""), encoded)
-    reader = CampaignReader(tx, context)
-    return reader.build_view(reader.require(campaign.id))
 
 
 def join_campaign(tx: Transaction, context: NodeContext, request: schemas.JoinCampaign) -> DiscountCodeView:
@@ -127,8 +101,7 @@ def join_campaign(tx: Transaction, context: NodeContext, request: schemas.JoinCa
     view = set_discount_code(tx, context, terms)
     own = codes.load_code(tx, code)
     assert own is not None, "it has just been saved"
-    edit = campaign.edit if campaign.content.starter == context.member_id else b""
-    promotions.publish_copy(tx, context, campaign.encoded, own.key, edit)
+    promotions.publish_copy(tx, context, campaign.encoded, own.key)
     return view
 
 
@@ -150,8 +123,7 @@ def propose_campaign(tx: Transaction, context: NodeContext, request: schemas.Pro
     else:
         title = _("Put “{title}” on every home page", title=content.title)
     details = f"{content.first_day} \N{EN DASH} {content.last_day}"
-    version = "" if request.stop else campaign.version
-    text = format_decision(get_path(campaign), details, is_shown=not request.stop, version=version)
+    text = format_decision(get_path(campaign), details, is_shown=not request.stop)
     effect = _parse_budget(request, context.config.currency)
     return create_proposal(tx, context, CreateProposal(title, text, effect, closes=request.closes))
 
@@ -216,7 +188,6 @@ OPERATIONS = (
     query(schemas.ListCampaigns, list_campaigns),
     query(schemas.GetCampaign, get_campaign),
     mutation(schemas.AddCampaign, add_campaign),
-    mutation(schemas.EditCampaign, edit_campaign),
     mutation(schemas.JoinCampaign, join_campaign),
     mutation(schemas.LeaveCampaign, leave_campaign),
     mutation(schemas.ProposeCampaign, propose_campaign),

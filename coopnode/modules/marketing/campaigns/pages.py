@@ -8,7 +8,6 @@ from fractions import Fraction
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.common.errors import NotFoundError
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
 from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
@@ -36,11 +35,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     def load_campaign(tx: Transaction, request: web.Request) -> CampaignSchema:
         reader = CampaignReader(tx, node.context, node.open_catalog(tx))
-        campaign = reader.require(request.match_info["campaign"])
-        # Voters must not be shown one version while they approve another.
-        if request.query.get("version", campaign.version) != campaign.version:
-            raise NotFoundError("This campaign has been edited since the proposal, so it needs a new one.")
-        return reader.build_view(campaign)
+        return reader.build_view(reader.require(request.match_info["campaign"]))
 
     def load_matches(tx: Transaction, request: web.Request) -> list[CampaignSchema]:
         reader = CampaignReader(tx, node.context, node.open_catalog(tx))

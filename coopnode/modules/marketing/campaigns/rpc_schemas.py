@@ -36,7 +36,6 @@ class CampaignReport(Struct):
 
     campaign: CampaignSchema
     is_participant: bool
-    is_starter: bool
     own_offer: DiscountCodeView | None
     results: list[CampaignSales]
 
@@ -65,20 +64,6 @@ class AddCampaign(RpcRequest[CampaignSchema], tag="campaign.add"):
     image: str = ""
     """The hex hash of an uploaded image."""
     code_prefix: Annotated[str, Input("Start of the discount code", max_length=20)] = ""
-
-
-class EditCampaign(RpcRequest[CampaignSchema], tag="campaign.set"):
-    """Change a campaign that this member has started. Fields that are None stay as they are."""
-
-    permission = Permission.CUSTOMER_PRICES_WRITE
-    campaign: str
-    title: str | None = None
-    text: str | None = None
-    image: str | None = None
-    """The hex hash of an uploaded image."""
-    remove_image: bool = False
-    unfeature: bool = False
-    """Whether to go ahead although the campaign then leaves the home pages."""
 
 
 class JoinCampaign(RpcRequest[DiscountCodeView], tag="campaign.join"):

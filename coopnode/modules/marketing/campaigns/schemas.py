@@ -33,11 +33,10 @@ class CampaignSchema(ApiResponse, frozen=True, kw_only=True):
     phase: Literal["upcoming", "running", "ended"]
     is_featured: Annotated[bool, describe_field("Whether the members have voted it onto every home page.")]
     publisher_names: Annotated[tuple[str, ...], describe_field("The members who have started or joined it.")]
-    author_name: Annotated[str, describe_field("Who has started it and can edit it; empty if they have left.")]
     offers: tuple[CampaignOfferSchema, ...]
 
 
 class CampaignListResponse(ApiResponse, frozen=True, kw_only=True):
-    """The running and upcoming campaigns that have offers."""
+    """The running and upcoming campaigns with offers that this site's shop has joined or the members voted for."""
 
     campaigns: tuple[CampaignSchema, ...]

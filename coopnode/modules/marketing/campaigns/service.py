@@ -50,8 +50,7 @@ class CampaignReader:
         """Return the campaigns that a code, a title or the start of an ID can mean.
 
         Any member can copy a title, or try texts until they get another campaign's code. Only what they cannot forge
-        settles a tie of codes: the members' vote, and that this shop takes part. Nothing settles one of titles, which
-        can be edited.
+        settles a tie of codes: the members' vote, and that this shop takes part. Nothing settles one of titles.
         """
         campaigns = self.campaigns.values()
         by_id = [campaign for campaign in campaigns if len(text) >= _MIN_ID_CHARS and campaign.id.startswith(text)]
@@ -79,11 +78,12 @@ class CampaignReader:
         return matches[0]
 
     def list_public(self) -> list[CampaignSchema]:
-        """Return the running and upcoming campaigns that have offers."""
+        """Return the running and upcoming campaigns with offers that this shop has joined or the members voted for."""
         views = (
             self.build_view(campaign)
             for campaign in self.campaigns.values()
             if campaign.content.get_phase(get_today(self._context)) != "ended"
+            and (self._context.member_id in campaign.publishers or self._is_featured(campaign))
         )
         return [view for view in views if view.offers]
 
@@ -101,29 +101,23 @@ class CampaignReader:
         content = campaign.content
         today = get_today(self._context).encode()
         sellers = sorted(campaign.publishers, key=lambda member_id: sha256(today + member_id).digest())
-        is_featured = self._is_featured(campaign)
-        author_id = content.starter if content.starter in campaign.publishers else None
-        # Leaving undoes the starter's edits, which can bring back a text that those who joined have never seen.
-        is_shown = is_featured or author_id is not None
         return CampaignSchema(
             id=campaign.id,
             path=get_path(campaign),
             title=content.title,
-            text=content.text if is_shown else "",
-            image_path=get_image_path(campaign) if is_shown and self._context.config.images else "",
+            text=content.text,
+            image_path=get_image_path(campaign) if self._context.config.images else "",
             code=get_code(campaign),
             first_day=content.first_day,
             last_day=content.last_day,
             phase=content.get_phase(get_today(self._context)),
-            is_featured=is_featured,
+            is_featured=self._is_featured(campaign),
             publisher_names=tuple(map(self._catalog.get_member_name, sellers)),
-            author_name=self._catalog.get_member_name(author_id) if author_id else "",
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
         )
 
     def _is_featured(self, campaign: JointCampaign) -> bool:
-        path = get_path(campaign)
-        return votes.find_approved_proposer(self._tx, self._context, self._catalog, path, campaign.version) is not None
+        return votes.find_approved_proposer(self._tx, self._context, self._catalog, get_path(campaign)) is not None
 
     def _build_offer(self, campaign: JointCampaign, member_id: bytes) -> CampaignOfferSchema | None:
         terms = find_offer(campaign, SellerTerms(self._tx, self._context, member_id))
