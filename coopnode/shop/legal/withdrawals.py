@@ -29,7 +29,7 @@ from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.legal.rpc_schemas import WithdrawalView
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
-from coopnode.shop.orders import loading, sending
+from coopnode.shop.orders import loading, offers, sending
 from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
@@ -102,6 +102,7 @@ def submit_withdrawal(
     with sending.checking_input():
         events.validate_private_fields(private)
         reducer.validate_event(order, OrderSide.BUYER, body)
+        offers.check_buyer_event(order, body)
         body["acknowledged"] = _reserve_receipt(mailbox.tx, mailbox.context, row, email)
         sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
     if body["acknowledged"]:

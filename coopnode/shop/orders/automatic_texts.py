@@ -32,6 +32,9 @@ UNDELIVERABLE = Message(
 OFFER_UNAVAILABLE = Message(
     "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."
 ).id
+OFFER_SPLIT = Message(
+    "These prices were offered for the whole order, so the rest is canceled too. Ask the seller for a new offer."
+).id
 NO_DELIVERY = Message("This shop does not deliver this order to your address, and offers no pickup.").id
 OUT_OF_AREA = Message("This address is outside the delivery radius.").id
 CHECKING_AREA = Message("The shop will check whether this address is within its delivery radius.").id
@@ -68,7 +71,7 @@ EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
-AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED}
+AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 

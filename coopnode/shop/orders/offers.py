@@ -7,7 +7,7 @@ stock, payment and approval therefore work as for any other order. See protocol/
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from decimal import Decimal
 
@@ -25,19 +25,21 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
 from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, RequestBody
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import quotes
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
-from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.orders.sending import checking_event, checking_input
 from coopnode.shop.orders.tables.offers import OfferRow, OfferTable
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.orders.tax_exemptions import apply_tax
 
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9
+_CANCELING_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
 
 
 def create_offer(
@@ -201,6 +203,40 @@ def claim_offer(tx: Transaction, thread_id: bytes, order: OrderState, now_ms: in
         return False
     tx.table(OfferTable).set_order(row.offer_id, thread_id)
     return True
+
+
+def check_buyer_event(order: OrderState, body: Mapping[str, object]) -> None:
+    """Raise InvalidInputError if a buyer's event would cancel part of an offer and keep its prices for the rest."""
+    if "offer" not in (order.quote or {}) or body["event"] not in _CANCELING_EVENTS:
+        return
+    with checking_event():
+        updated = reducer.validate_event(order, OrderSide.BUYER, body)
+    if _is_partly_canceled(order, updated):
+        raise InvalidInputError(
+            "These prices were offered for the whole order. Cancel all of it, or ask the seller to change it."
+        )
+
+
+def is_split_by_buyer(order: OrderState) -> bool:
+    """Return whether the buyer has canceled part of an offer, and the seller has not amended or shipped it since."""
+    has_cancellation = any(event.side is OrderSide.BUYER and event.kind in _CANCELING_EVENTS for event in order.history)
+    if "offer" not in (order.quote or {}) or order.status is not OrderStatus.ACCEPTED or not has_cancellation:
+        return False
+    is_split = False
+    state = OrderState(order.buyer, order.seller)
+    for event in order.history:
+        previous = state
+        state = reducer.apply_message(state, event.message)
+        if event.side is OrderSide.BUYER and event.kind in _CANCELING_EVENTS:
+            is_split |= _is_partly_canceled(previous, state)
+        elif event.kind in (OrderEventKind.AMEND, OrderEventKind.SHIPMENT) and event.reason is None:
+            is_split = False
+    return is_split
+
+
+def _is_partly_canceled(before: OrderState, after: OrderState) -> bool:
+    lines = zip(before.lines, after.lines, strict=True)
+    return after.status is OrderStatus.ACCEPTED and any(new.canceled > old.canceled for old, new in lines)
 
 
 def build_quote_fields(offer: SellerOffer) -> QuoteBody:

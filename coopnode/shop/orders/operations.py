@@ -47,6 +47,7 @@ from coopnode.shop.orders import (
     buyer_automation,
     handlers,
     hooks,
+    offers,
     reservations,
     seller_automation,
     sending,
@@ -590,6 +591,8 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
         transitions.get_next_status(side, kind, order.status)
     required, optional = events.EVENT_SCHEMAS[kind]
     _validate_fields(fields, required | optional)
+    if side is OrderSide.BUYER:
+        offers.check_buyer_event(order, {**fields, "event": kind.value})
 
 
 def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.FieldValidator]) -> None:

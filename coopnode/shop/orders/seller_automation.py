@@ -94,6 +94,10 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and has_use and not is_waiting and _review(mailbox, terms, thread_id, order):
         return
+    if offers.is_split_by_buyer(order):  # Their node should have refused. A higher price could simply be declined.
+        cancellation = {"event": OrderEventKind.CANCEL.value, "reason": automatic_texts.OFFER_SPLIT}
+        sending.send_event(mailbox, order, OrderSide.SELLER, cancellation)
+        return
     if body := repricing.reprice_after_cancellation(mailbox, order):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return

@@ -265,14 +265,16 @@ async def test_revoked_link_takes_along_those_to_which_it_led(room_env: RoomEnvi
 
 @pytest.mark.parametrize("kind", [OrderEventKind.CANCEL, OrderEventKind.WITHDRAW])
 @pytest.mark.parametrize("lines", [[[0, 98]], [[1, 1]]])
-def test_seller_is_warned_of_an_offer_that_is_kept_only_in_part(
+def test_offer_is_canceled_only_as_a_whole(
     room_env: RoomEnvironment, kind: OrderEventKind, lines: list[list[int]]
 ) -> None:
     room = open_for_prospect(room_env)
     form = make_offer(room_env, room, "Advice: 100 x 5 EUR", "Setup: 900 EUR") | GIL
     path = room_env.perform("solar", room, "accept_offer", form, PROSPECT)["offers"][0]["order_path"]
     sale = get_sale(room_env, room)
-    assert "part of your offer" not in str(sale["warnings"])
-    event = {"access_token": path.rpartition("/")[2], "thread_id": sale["id"], "kind": kind, "fields": {"lines": lines}}
-    room_env.post.execute("solar", submit_buyer_event, **event)
-    assert "part of your offer" in str(get_sale(room_env, room)["warnings"])
+    event = {"access_token": path.rpartition("/")[2], "thread_id": sale["id"], "kind": kind}
+    with pytest.raises(InvalidInputError, match="offered for the whole order"):
+        room_env.post.execute("solar", submit_buyer_event, **event, fields={"lines": lines})
+    assert get_sale(room_env, room)["total"] == sale["total"]
+    room_env.post.execute("solar", submit_buyer_event, **event, fields={"lines": [[0, 100], [1, 1]]})
+    assert [order["status"] for order in list_sales(room_env)] == ["canceled"]

@@ -29,11 +29,10 @@ from coopnode.protocol.orders.totals import BP_SCALE, compute_total, is_deposit,
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
-from coopnode.shop.orders import automatic_texts, offers, pricing
+from coopnode.shop.orders import automatic_texts, pricing
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
-from coopnode.shop.payments.status import iter_events
 from coopnode.shop.taxes.held_orders import require_tax
 
 Quantities = Mapping[str, Quantity]
@@ -178,12 +177,6 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     quantities = get_quantities(order)
     messages = []
-    if offers.is_negotiated(order) and any(
-        event.side is OrderSide.BUYER for event in iter_events(order, *_CANCELING_EVENTS)
-    ):
-        messages.append(
-            Message("The buyer has canceled part of your offer. If its prices were for the whole, edit or cancel it.")
-        )
     if code := _find_unearned_code(mailbox, order):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
