@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
-from coopnode.modules.companies import notifications, users
+from coopnode.modules.companies import notifications, removal, users
 from coopnode.modules.companies.service import CompanyCheckout
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -82,7 +82,7 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
     place = None if user is None else tx.table(CompanyTable).get_user(user.user_id)
     places = [*tx.table(CompanyTable).list_invitations(erasure.email), *([place] if place else ())]
     for row in places:
-        users.remove_user(tx, mailbox.context, row.account_id, row.email)
+        removal.remove_user(tx, mailbox.context, row.account_id, row.email)
     return {"companies": len(places)}
 
 

@@ -1,4 +1,4 @@
-"""A company's users: roles, invitations, joining and leaving."""
+"""A company's users: roles, invitations and joining. See `removal` for leaving."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ from coopnode.node.storage.hooks import Hook
 from coopnode.shop.buyers.guests import email_quotas, emails
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)
@@ -149,21 +148,6 @@ def require_other_administrator(tx: Transaction, account_id: int, email: str) ->
         raise InvalidInputError(
             "A company needs an administrator. Give that role to another user first, or close the company account."
         )
-
-
-def remove_user(tx: Transaction, context: NodeContext, account_id: int, email: str) -> None:
-    """Remove a user or an invitation. The company keeps the user's orders, and they get no more email about them.
-
-    See `end_roles` for what else ends. Raises InvalidInputError for the last administrator.
-    """
-    require_other_administrator(tx, account_id, email)
-    for purchase in tx.table(CompanyTable).list_purchases(account_id):
-        if purchase.requester == email:
-            tx.table(EmailSubscriptionTable).set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
-    for user in tx.table(CompanyTable).list_users(account_id):
-        if user.email == email:
-            tx.table(CompanyTable).delete_user(account_id, email)
-            end_roles(tx, context, user, user.roles)
 
 
 def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost: CompanyRole) -> None:

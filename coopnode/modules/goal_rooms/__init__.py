@@ -38,7 +38,13 @@ MODULE = Module(
     },
     hooks={
         "pages": ["find_subscription_page"],
-        "hooks": ["advance_order", "erase_personal_data", "list_obligations", "revoke_user_secrets"],
+        "hooks": [
+            "advance_order",
+            "business_user_removed",
+            "erase_personal_data",
+            "list_obligations",
+            "revoke_user_secrets",
+        ],
         "handlers": ["room_entries_added"],
         "privacy": ["build_privacy_fact"],
         "calendar": ["list_destinations"],

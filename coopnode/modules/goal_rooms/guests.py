@@ -19,10 +19,12 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.goal_rooms.changes import OFFER
 from coopnode.protocol.messaging import messages
 from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_quotas import hash_address
 from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
+from coopnode.shop.cart.business_orders import BusinessUserRemoval
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.users.users import require_user
 
@@ -86,6 +88,41 @@ def revoke_shown_links(tx: Transaction, context: NodeContext, username: str) -> 
     for guest in tx.table(GoalRoomTable).list_guests_shown_to(username):
         _revoke_link(tx, context, guest)
         _revoke_reachable_links(tx, context, guest.room_id, guest.seat)
+
+
+def revoke_company_links(tx: Transaction, context: NodeContext, removal: BusinessUserRemoval) -> None:
+    """Replace a former user's links to the rooms in which their company has ordered, and those to which these lead."""
+    for summary in tx.table(GoalRoomTable).list_guest_summaries():
+        loaded, _ = service.load_room(tx, summary.room_id)
+        if loaded is None or loaded.room.buyer != messages.make_party_id(context.member_id, summary.seat):
+            continue
+        # Only this node can derive these subjects. An offer's ID would let others claim a stranger's room.
+        requesters = {
+            removal.requesters[attempt.thread_subject]
+            for item in loaded.room.items.values()
+            if item.kind == OFFER
+            for attempt in offers.list_checkouts(tx, context, summary.room_id, item)
+            if attempt.thread_subject in removal.requesters
+        }
+        if requesters:
+            _revoke_company_room(tx, context, summary, removal, has_ordered=removal.email in requesters)
+
+
+def _revoke_company_room(
+    tx: Transaction, context: NodeContext, buyer: RoomSummaryRow, removal: BusinessUserRemoval, *, has_ordered: bool
+) -> None:
+    """Close a former user's seats in one room. If one is the buyer's, it passes to their successor."""
+    room_id = buyer.room_id
+    for guest in tx.table(GoalRoomTable).list_guests(room_id):
+        if guest.seat != buyer.seat and guest.email.lower() == removal.email:
+            tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(room_id, guest.seat))
+            _replace_link(tx, context, room_id, guest.seat, "")
+    holder = tx.table(GoalRoomTable).get_guest_by_seat(room_id, buyer.seat)
+    if holder is not None and (has_ordered or holder.email.lower() == removal.email):
+        successor = removal.successor_email
+        request_email_consent(tx, context, room_id, buyer.seat, successor, verified_email=successor)
+        _replace_link(tx, context, room_id, buyer.seat, successor)
+        _revoke_reachable_links(tx, context, room_id, buyer.seat)
 
 
 def _revoke_reachable_links(tx: Transaction, context: NodeContext, room_id: bytes, seat: int) -> None:

@@ -12,6 +12,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import Erasure
+from coopnode.shop.cart import business_orders
 from coopnode.shop.orders import hooks as order_hooks
 
 
@@ -55,3 +56,12 @@ def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lo
 
         tx.meta.set(calendar.CALENDAR_TOKEN_KEY, None)
         guests.revoke_shown_links(tx, context, username)
+
+
+@business_orders.business_user_removed.implement
+def business_user_removed(tx: Transaction, context: NodeContext, removal: business_orders.BusinessUserRemoval) -> None:
+    """Revoke a former user's links to the rooms in which their company has ordered."""
+    if removal.requesters:
+        from coopnode.modules.goal_rooms import guests  # Every order loads this file.
+
+        guests.revoke_company_links(tx, context, removal)

@@ -292,12 +292,21 @@ def has_lapsed(room: GoalRoom, item: RoomItem) -> bool:
 
 def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> checkout.RepeatableCheckout:
     """Return the checkout with which this node orders an offer. It has an order only if there is a valid one."""
+    return list_checkouts(tx, context, room_id, item)[-1]
+
+
+def list_checkouts(
+    tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem
+) -> list[checkout.RepeatableCheckout]:
+    """Return the checkouts of an offer's rejected and canceled orders, followed by the one of `find_checkout`."""
+    checkouts = []
     for attempt in count():
         key = derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
         repeatable = checkout.find_repeatable_checkout(tx, context, get_party_member_id(item.author), key)
+        checkouts.append(repeatable)
         if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
             break
-    return repeatable
+    return checkouts
 
 
 def replace_order_links(tx: Transaction, context: NodeContext, room: GoalRoom) -> None:

@@ -81,7 +81,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     open_tokens = []
     for token in order_history.list_access_tokens(tx, context, account_id):
         rows = tx.table(OrderTable).list_by_cart(checkout.hash_access_token(token))
-        if all(map(_is_finished, rows)) and not checkout.is_refundable(tx, context, rows):
+        if all(map(is_finished, rows)) and not checkout.is_refundable(tx, context, rows):
             checkout.erase_checkout(mailbox, rows)
         else:
             open_tokens.append(token)
@@ -89,7 +89,8 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     return open_tokens
 
 
-def _is_finished(order: OrderRow) -> bool:
+def is_finished(order: OrderRow) -> bool:
+    """Return whether neither goods nor money are outstanding."""
     return order.status in _CLOSED_STATUSES and order.payment_status in _SETTLED_PAYMENT_STATUSES
 
 

@@ -23,6 +23,16 @@ class BusinessOrder(Struct, frozen=True):
     purchase_order_number: str
 
 
+class BusinessUserRemoval(Struct, frozen=True):
+    """A user who has left an organization. Addresses are in lowercase."""
+
+    email: str
+    successor_email: str
+    """An administrator's, who takes over what only that user could reach."""
+    requesters: Mapping[bytes, str]
+    """Who has asked for each `BusinessOrder` of the organization, by the `thread_subject` of its draft."""
+
+
 @Hook
 def list_cost_centers(tx: Transaction, account_id: int) -> Sequence[str] | None:
     """Return an organization's cost centers, of which each order must name one."""
@@ -36,3 +46,8 @@ def submit_business_order(tx: Transaction, context: NodeContext, user_id: int, o
 @Hook
 def list_unapproved_orders(tx: Transaction) -> Mapping[bytes, str] | None:
     """Return the paths of the purchases that await approval, by the `thread_subject` of their drafts."""
+
+
+@Hook
+def business_user_removed(tx: Transaction, context: NodeContext, removal: BusinessUserRemoval) -> None:
+    """End a former user's access to the pages through which their organization has ordered."""

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.modules.companies import registration, spend, transfer, users
+from coopnode.modules.companies import registration, removal, spend, transfer, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
 from coopnode.modules.companies.service import PurchaseRequest
@@ -160,7 +160,7 @@ def test_closing_cancels_quotes_and_revives_no_former_users_link(env: CompanyEnv
     anna = env.shop.net["anna"].member_id
     rfq_id = env.act(rfqs.send_rfq, env.user_ids[ADMIN], SendRfq((), "Spring", ["Flour"]), [anna], 0)
     (rfq,) = env.call(lambda tx, _context: tx.table(OrderTable).list_by_cart(rfq_id))
-    env.call(users.remove_user, env.company.account_id, RITA)
+    env.call(removal.remove_user, env.company.account_id, RITA)
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert sorted(sale["status"] for sale in env.list_sales()) == ["accepted", "accepted", "canceled", "canceled"]
     assert (
@@ -173,13 +173,13 @@ def test_closing_cancels_quotes_and_revives_no_former_users_link(env: CompanyEnv
 def test_removed_user_cannot_order_and_the_last_administrator_stays(env: CompanyEnvironment) -> None:
     request = env.buy_flour(RITA, 5)
     account_id = env.company.account_id
-    env.call(users.remove_user, account_id, RITA)
+    env.call(removal.remove_user, account_id, RITA)
     with pytest.raises(NodeError, match="Nothing was ordered"):
         env.buy_flour(RITA, 1)
     with pytest.raises(NodeError, match="already been decided"):
         env.decide(ABE, request)
     with pytest.raises(NodeError, match="needs an administrator"):
-        env.call(users.remove_user, account_id, ADMIN)
+        env.call(removal.remove_user, account_id, ADMIN)
     with pytest.raises(NodeError, match="needs an administrator"):
         save_user(env, ADMIN, CompanyRole.REQUESTER)
     assert env.list_sales() == []
@@ -208,7 +208,7 @@ def test_company_keeps_the_module_enabled_and_its_users_from_expiring(
 ) -> None:
     context = env.shop.net["bert"].context
     assert list_obligations(context, "companies") == ["Company accounts: 1"]
-    env.call(users.remove_user, env.company.account_id, RITA)
+    env.call(removal.remove_user, env.company.account_id, RITA)
     monkeypatch.setattr(retention, "ACCOUNT_INACTIVE_DAYS", -1)
     env.act(lambda tx, _: retention.purge_expired_guests(MessageBox(tx, context)))
     assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.table(BuyerUserTable).find(email)]) == [

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.modules.companies import suppliers, transfer, users
+from coopnode.modules.companies import removal, suppliers, transfer, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout import service as connections
 from coopnode.modules.punchout.models import PunchOutError
@@ -221,7 +221,7 @@ def test_requests_invitations_and_punchout_secret_end_with_the_role(env: Company
     env.call(connections.authenticate, "id", secret)
     purchase = env.buy_flour(RITA, 1)
     if is_removed:
-        env.call(users.remove_user, account_id, RITA)
+        env.call(removal.remove_user, account_id, RITA)
     else:
         env.call(set_roles, ADMIN, RITA, CompanyRole.ACCOUNTS_PAYABLE)
     rows = env.call(lambda tx, _: tx.table(CompanyTable).list_users(account_id))

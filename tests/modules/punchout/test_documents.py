@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.features import get_modules
-from coopnode.modules.companies import registration, transfer, users
+from coopnode.modules.companies import registration, removal, transfer
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.punchout import carts, cxml_reader, notices, purchase_orders
 from coopnode.modules.punchout import service as connections
@@ -301,7 +301,7 @@ def test_secret_is_revoked_without_enabling_the_module(env: CompanyEnvironment) 
     module = get_modules()["punchout"]
     env.call(lambda tx, _: tx.modules.disable(module))
     env.call(add_company_user, env.company, "next@canteen.example", CompanyRole.ADMINISTRATOR)
-    env.call(users.remove_user, env.company.account_id, ADMIN)
+    env.call(removal.remove_user, env.company.account_id, ADMIN)
     with pytest.raises(PunchOutError):
         env.call(connections.authenticate, SETTINGS.identity, SETTINGS.secret)
     assert not env.call(lambda tx, _: tx.modules.is_enabled(module))

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.features import get_modules
 from coopnode.common.i18n import Message
-from coopnode.modules.companies import transfer, users
+from coopnode.modules.companies import removal, transfer
 from coopnode.modules.companies.tables import CompanyTable, PurchaseStatus
 from coopnode.modules.standing_orders import operations
 from coopnode.modules.standing_orders import service as scheduler
@@ -304,7 +304,7 @@ def test_company_needs_approval_each_time_and_pauses_without_its_user(site: Site
     company.decide(ABE, max(pending, key=lambda row: row.number))
     assert [order["purchase_order_number"] for order in company.list_sales()] == ["BLANKET-7"]
 
-    company.call(users.remove_user, purchase.account_id, RITA)
+    company.call(removal.remove_user, purchase.account_id, RITA)
     ((recipient, subject, _),) = site.run_at("2027-04-03 10:00Z")
     assert (recipient, subject) == (ADMIN, "Your standing order was paused")
     site.user_id = company.user_ids[ADMIN]

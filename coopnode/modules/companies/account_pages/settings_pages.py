@@ -11,7 +11,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.money import format_amount
 from coopnode.common.regions import list_countries, parse_currency
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import registration, transfer, users
+from coopnode.modules.companies import registration, removal, transfer, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage, parse_limit
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
@@ -126,7 +126,7 @@ def create_user_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         users.save_user(tx, context, access, CompanyUserRow(0, form.get("email", ""), roles, *limits))
 
     def remove_user(tx: Transaction, access: CompanyAccess, form: Form) -> None:
-        users.remove_user(tx, context, access.company.account_id, form.get("user", ""))
+        removal.remove_user(tx, context, access.company.account_id, form.get("user", ""))
 
     page = CompanyPage(auth, f"{COMPANY_PATH}/users", "users", build, CompanyRole.ADMINISTRATOR)
     yield from (page.route, page.admin_route("", save_user), page.admin_route("/remove", remove_user))
@@ -188,7 +188,7 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def leave(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Leave the company."""
-        await node.write(users.remove_user, node.context, session.buying_account_id, session.user.email)
+        await node.write(removal.remove_user, node.context, session.buying_account_id, session.user.email)
         return see_other(ACCOUNT_PATH)
 
     async def close(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
