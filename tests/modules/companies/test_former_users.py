@@ -13,7 +13,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import ListRooms, PerformRoomAction
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.modules.companies import company_environment
 from tests.modules.companies.company_shop import ADA, DETAILS, PATH, RITA, coop, open_checkout, set_up_company, shop
-from tests.modules.goal_rooms.test_account_orders import PURCHASE, open_offer
+from tests.modules.goal_rooms.selling import PURCHASE, open_offer
 from tests.support.buyer_browser import find_path, take_emails
 from tests.support.notifications import take_due_emails
 from tests.support.web_harness import RunningNode

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRooms, PerformRoomAction
-from coopnode.modules.goal_rooms.seats import load_guest_token
+from coopnode.modules.goal_rooms.rpc_schemas import ListRooms, PerformRoomAction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.rpc_schemas import GetOrder, OrderView
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from tests.modules.companies.company_shop import PATH, coop, set_up_company, shop
-from tests.modules.goal_rooms.selling import PROSPECT
+from tests.modules.goal_rooms.selling import PURCHASE, open_offer
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.email_text import get_text
 from tests.support.guest_browser import hidden_fields
@@ -19,16 +18,6 @@ __all__ = ["coop", "shop"]
 
 EMAIL = "gil@example.org"
 CONTACT = {"name": "Gil", "email": EMAIL, "street": "Quay 2", "postcode": "10115", "city": "Berlin", "country": "DE"}
-PURCHASE = {"site": "1", "cost_center": "Kitchen", "purchase_order_number": "K-7"}
-
-
-async def open_offer(browser: BuyerBrowser) -> tuple[str, dict[str, str]]:
-    """Return the page of a new offer, and the hidden fields of the form that accepts it."""
-    node = browser.shop.node
-    room = (await node.execute(CreateRoom("Bake", prospect="Gil"))).room
-    await node.execute(PerformRoomAction(room, "add_offer", {"lines": ("Oven: 2 x 150 EUR + 19%",), "shipping": "10"}))
-    path = f"/room/{await node.read(load_guest_token, node.context, bytes.fromhex(room), PROSPECT)}?tab=offers"
-    return path, hidden_fields(await browser.page(path)) | {"action": "accept_offer"}
 
 
 async def list_sales(shop: RunningNode) -> list[OrderView]:
