@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.modules.companies import notifications, removal, users
-from coopnode.modules.companies.service import CompanyCheckout
+from coopnode.modules.companies.service import CompanyCheckout, record_staff_order
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as state_hooks
@@ -102,8 +102,9 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
-    """Pass on documents, and tell the approvers of a change that needs them."""
+    """Record what the seller has entered, pass on documents, and tell the approvers of a change that needs them."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
+        record_staff_order(tx, local.mailbox.context, local.order, row)
         notifications.notify_company(
             local.mailbox.tx,
             local.mailbox.context,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
-from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow, PurchaseRow
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
@@ -14,6 +14,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import emails
 from coopnode.shop.invoices.emails import BILLING_EVENTS, queue_billing_email
 from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.loading import load_customer_details
 from coopnode.shop.orders.notifications import get_access_token
 from coopnode.shop.orders.tables.orders import OrderTable
 
@@ -52,8 +53,10 @@ def notify_company(
     events = [event for event in order.history if event.side is OrderSide.SELLER][seen_count:]
     for event in events:
         company = tx.table(CompanyTable).get(purchase.account_id) if event.kind in BILLING_EVENTS else None
-        if company and company.email not in ("", purchase.requester):  # the requester gets it like any buyer
+        if company and company.email and company.email.lower() != get_contact(tx, purchase, order):
             queue_billing_email(tx, context, order, event, company.email)
+    if not purchase.requester:  # The seller's staff record the consent to a change.
+        return
     if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
         limit = tx.table(OrderTable).get_price_limit(thread_id)
         if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:
@@ -66,3 +69,8 @@ def notify_company(
     for user in tx.table(CompanyTable).list_users(purchase.account_id):
         if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
             queue_email(tx, context, user, subject, text, path)
+
+
+def get_contact(tx: Transaction, purchase: PurchaseRow, order: OrderState) -> str:
+    """Return the lowercase address that is emailed about one of a purchase's orders, like any buyer's."""
+    return purchase.requester or load_customer_details(tx, order).email.lower()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.modules.companies import service, users
+from coopnode.modules.companies.notifications import get_contact
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -12,7 +13,8 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.personal_data import is_finished
 from coopnode.shop.cart.business_orders import BusinessUserRemoval, business_user_removed
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
-from coopnode.shop.orders import email_status, loading
+from coopnode.shop.orders import email_status
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
 
 
@@ -51,8 +53,7 @@ def _stop_emails(mailbox: MessageBox, purchase: PurchaseRow, email: str) -> None
     if purchase.requester not in ("", email):
         return
     for row in tx.table(OrderTable).list_by_cart(purchase.cart_id):
-        contact = purchase.requester or loading.load_guest_contact(tx, mailbox.context, row.thread_id)[0].email
-        if contact.lower() == email:
+        if get_contact(tx, purchase, load_order(tx, row.thread_id)) == email:
             tx.table(EmailSubscriptionTable).set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
             if not is_finished(row):  # The seller sends the emails if this site has no mail server.
                 email_status.report_to_seller(mailbox, row, is_emailed=False)

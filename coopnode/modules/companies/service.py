@@ -26,18 +26,21 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.hooks import Hook
-from coopnode.protocol.orders.models import compute_quote_total
+from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers import saved_details
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.pricing_inputs import require_orderable
-from coopnode.shop.orders import customers
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.orders import customers, loading
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.customer_accounts import find_order_terms
 from coopnode.shop.orders.schemas import PostalAddress
-from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments.status import is_entered_by_seller
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
 MAX_ORDER_NUMBER_BYTES = 100
@@ -156,14 +159,53 @@ def submit_purchase(
         decided_at_ms=0,
         comment="",
         content=msgspec.json.encode(request),
-        encrypted_token=encrypt_secret(
-            context.keys, access_token.encode(), _ENCRYPTION_LABEL, context.env.random_bytes
-        ),
+        encrypted_token=_encrypt_token(context, access_token),
     )
     if is_approved or not list_approval_reasons(tx, context, access, request.totals, request.cost_center):
         return _send_orders(tx, context, access.company, purchase)
     _request_approval(tx, context, access, purchase)
     return purchase
+
+
+def record_staff_order(tx: Transaction, context: NodeContext, order: OrderState, row: OrderRow) -> None:
+    """Make an accepted phone or counter order on a company's trade account one of its purchases, without a requester.
+
+    Such an order is a guest's on the seller's site, so only a company whose home is that site can have it.
+    """
+    table = tx.table(CompanyTable)
+    if not is_entered_by_seller(order) or not order.number or row.cart_id is None or table.get_purchase(row.cart_id):
+        return
+    terms = find_order_terms(tx, context, order)
+    company = table.find(loading.get_customer_id(context, order) or b"")
+    access_token = order_notifications.get_access_token(tx, context, row.cart_id)
+    # Anyone with an old export can import it here, but the trade account follows only a confirmed move.
+    if company is None or terms is None or terms.home != context.member_id or not access_token:
+        return
+    customer = loading.load_customer_details(tx, order)
+    purchase = PurchaseRow(
+        row.cart_id,
+        company.account_id,
+        table.get_last_purchase_number(company.account_id) + 1,
+        PurchaseStatus.ORDERED,
+        requester="",
+        purchase_order_number=order.number,
+        cost_center="",
+        created_at_ms=row.created_at_ms,
+        decided_by="",
+        decided_at_ms=row.created_at_ms,
+        comment="",
+        content=msgspec.json.encode(PurchaseRequest((), customer.shipping_address)),
+        encrypted_token=_encrypt_token(context, access_token),
+    )
+    table.save_purchase(purchase)
+    tx.table(BuyerAccountTable).add_checkout(company.account_id, row.cart_id, row.created_at_ms)
+    addresses = {company.email.lower(), *(user.email for user in users.list_active_users(tx, company.account_id))}
+    if customer.email.lower() not in addresses:  # The seller may still have the address of someone who has left.
+        tx.table(EmailSubscriptionTable).delete(row.cart_id)
+
+
+def _encrypt_token(context: NodeContext, access_token: str) -> bytes:
+    return encrypt_secret(context.keys, access_token.encode(), _ENCRYPTION_LABEL, context.env.random_bytes)
 
 
 def list_approval_reasons(

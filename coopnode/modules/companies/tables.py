@@ -90,7 +90,10 @@ class PurchaseRow:
     """Counts from 1 in each company."""
     status: PurchaseStatus
     requester: str
-    """The user's email address, which stays part of the company's records when they leave. Likewise `decided_by`."""
+    """The user's email address, which stays part of the company's records when they leave. Likewise `decided_by`.
+
+    Empty if the seller has entered the order.
+    """
     purchase_order_number: str
     cost_center: str
     created_at_ms: int

@@ -122,8 +122,3 @@ async def test_approver_sees_that_a_request_repeats(shop: RunningNode) -> None:
     assert "Every 2 weeks" in (await ada.page(path)).text
     await ada.submit(path, decision="rejected")
     assert "Every 2 weeks" not in (await ada.page(path)).text
-
-
-async def test_spend_says_that_it_omits_phone_orders(shop: RunningNode) -> None:
-    ada, _rita = await set_up_company(shop)
-    assert "Phone and counter orders are not included" in (await ada.page(f"{PATH}/spend")).text
