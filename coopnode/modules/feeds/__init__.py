@@ -19,7 +19,14 @@ MODULE = Module(
     menu=[MenuEntry("products", Message("Feeds"), "/admin/feeds", "products:write")],
     routes={"api": ["/webhooks/"]},
     hooks={
-        "hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_tasks", "list_warnings"],
+        "hooks": [
+            "deduct_unreported_sales",
+            "find_stock_source",
+            "list_obligations",
+            "list_tasks",
+            "list_warnings",
+            "order_changed_stock",
+        ],
         "destinations": ["list_destinations"],
     },
     providers={"service": {"feeds": "service:FeedService"}},

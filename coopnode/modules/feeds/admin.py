@@ -12,7 +12,7 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
-from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
+from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy, SalesPolicy
 from coopnode.modules.feeds.rpc_schemas import (
     AcceptFeedChanges,
     AddFeed,
@@ -33,7 +33,7 @@ from coopnode.shop.site.redirects import see_other
 FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30
 _NAME_PATTERN = "{name:[a-z0-9-]+}"
-_FIELDS = ("name", "source", "kind", "missing_policy")
+_FIELDS = ("name", "source", "kind", "missing_policy", "sales_policy")
 _FEED_STARTED = flash("feed_started", "Import started. Reload this page to see the result.")
 
 
@@ -50,13 +50,25 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "form_values": {name: form.get(name, "") for name in _FIELDS},
             "kinds": get_source_labels(),
             "missing_policies": get_missing_policy_labels(),
+            "sales_policies": get_sales_policy_labels(),
         }
 
     async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
         """Add an inventory feed and start its first run."""
-        name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
+        name, source, kind, missing_policy, sales, secret = (
+            form.get(field, "").strip() for field in (*_FIELDS, "secret")
+        )
+        sales_policy = sales or SalesPolicy.AUTO.value
         # The browser may be remote, so it must not gain access to this machine's files or local network.
-        operation = AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+        operation = AddFeed(
+            name,
+            source,
+            kind,
+            missing_policy=missing_policy,
+            sales_policy=sales_policy,
+            secret=secret,
+            allow_private=False,
+        )
         await admin.execute(request, operation, node.transact)
         get_scheduler(node).wake(name, FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
@@ -107,6 +119,15 @@ def get_source_labels() -> dict[str, str]:
         FeedKind.WOOCOMMERCE: "WooCommerce",
         FeedKind.SHOPIFY: "Shopify",
         FeedKind.ODOO: "Odoo",
+    }
+
+
+def get_sales_policy_labels() -> dict[str, str]:
+    """Return the labels of the answers to whether a file's quantities allow for the sales made here."""
+    return {
+        SalesPolicy.AUTO: _("Perhaps: raise the stock only when the file does"),
+        SalesPolicy.SUBTRACT: _("Never: subtract them"),
+        SalesPolicy.INCLUDED: _("Always: replace the stock"),
     }
 
 

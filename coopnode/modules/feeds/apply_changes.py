@@ -159,6 +159,7 @@ async def apply_feed_plan(
             raise NotFoundError("The feed was removed during the run. Nothing was changed.")
         tx.table(FeedTable).release_records(feed.name, plan.removed)
         claim(0, tx)
+        deduction.settle(tx, deduction.originals.items())  # also for the stock that this run leaves as it is
         confirmed = sorted(plan.impact.doubts)  # A question that goes away and comes back is asked again.
         tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
         request = CommitImport(plan_id, feed.name, source.report, b"", msgspec.msgpack.encode(deduction))

@@ -52,6 +52,13 @@ def feed() -> None:
     show_default=True,
     help="How to handle products missing from the source: remove, sold-out or keep.",
 )
+@click.option(
+    "--sales",
+    "sales_policy",
+    default="auto",
+    show_default=True,
+    help="Whether a file's quantities allow for sales made here: auto (maybe), subtract (never) or included (always).",
+)
 @click.option("--format", "format_name", default="auto", show_default=True, help="File format, as in `stock import`.")
 @click.option(
     "--currency", default="", type=CURRENCY, help="Currency for prices without one. Default: the configured currency."
@@ -95,6 +102,7 @@ def show_feed(state: CliContext, name: str) -> None:
     output.exit_if_json(result)
     output.print_line(f"{name}: {result.kind}, {result.source}")
     output.print_line(f"Polled every {result.interval_s} s; missing products: {result.missing_policy}")
+    output.print_line(f"Sales made here: {result.get_sales_policy()}")
     output.print_line(f"Credentials: {'encrypted' if result.has_credentials else 'none'}")
     output.print_line(
         f"Imported: {output.pluralize(result.listing_count, 'product')}; status: {_format_status(result)}"

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from coopnode.common.i18n import Message, _, ngettext, translate_message
+from coopnode.modules.feeds.models import SalesPolicy, parse_feed_config
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
@@ -51,7 +52,15 @@ def list_warnings(tx: Transaction) -> list[str]:
 @inventory_hooks.deduct_unreported_sales.implement
 def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
     """Account for the sales and returns up to the moment at which a feed's stock is applied."""
-    stock |= msgspec.msgpack.decode(source, type=SalesDeduction).adjust(tx, stock.items())
+    stock |= msgspec.msgpack.decode(source, type=SalesDeduction).settle(tx, stock.items())
+
+
+@inventory_hooks.order_changed_stock.implement
+def order_changed_stock(tx: Transaction, key: bytes, before_milli: int) -> None:
+    """Remember the quantity from a file before the first sale changes it."""
+    feed = tx.table(FeedTable).get_stock_owner(key)
+    if feed is not None and parse_feed_config(feed.settings).get_sales_policy() is not SalesPolicy.INCLUDED:
+        tx.table(FeedTable).add_baseline(feed.name, key, before_milli)
 
 
 @inventory_hooks.find_stock_source.implement

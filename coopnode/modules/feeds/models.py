@@ -41,6 +41,17 @@ class MissingProductPolicy(StrEnum):
     KEEP = "keep"
 
 
+class SalesPolicy(StrEnum):
+    """Whether the quantities in a file allow for the sales made here."""
+
+    AUTO = "auto"
+    """They may. The stock rises only by as much as the file's quantity does, and never exceeds it."""
+    SUBTRACT = "subtract"
+    """They never do. The stock rises and falls with the file's quantity."""
+    INCLUDED = "included"
+    """They always do, as in a daily count. The file's quantity replaces the stock."""
+
+
 class FeedConfig(msgspec.Struct, frozen=True):
     """A feed's settings. Field names are persisted as JSON keys."""
 
@@ -57,6 +68,11 @@ class FeedConfig(msgspec.Struct, frozen=True):
     """The database name, if an Odoo server has several."""
     allow_private: bool = True
     """Whether the source may be a local file or a private address. Can only be set on the node's machine."""
+    sales_policy: SalesPolicy = SalesPolicy.AUTO
+
+    def get_sales_policy(self) -> SalesPolicy:
+        """Return the policy that applies. A web shop is told of each sale, so its quantities include them."""
+        return self.sales_policy if self.kind in FILE_KINDS else SalesPolicy.INCLUDED
 
     def to_json(self) -> str:
         """Serialize the settings."""

@@ -14,7 +14,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.feeds import credentials, models, rpc_schemas, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
 from coopnode.modules.feeds.destinations import delete_feed
-from coopnode.modules.feeds.models import FeedConfig, FeedKind, MissingProductPolicy
+from coopnode.modules.feeds.models import FeedConfig, FeedKind, MissingProductPolicy, SalesPolicy
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
@@ -57,6 +57,8 @@ def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed
         ciphertext = existing.secret  # keep the stored credentials if none were entered
     row = FeedRow(name, config.to_json(), ciphertext)
     tx.table(FeedTable).save(row)
+    if config.get_sales_policy() is SalesPolicy.INCLUDED:
+        tx.table(FeedTable).delete_baselines(name)
     return _build_feed_view(tx, row)
 
 
@@ -124,6 +126,12 @@ def build_feed_config(request: rpc_schemas.AddFeed) -> FeedConfig:
             choices=", ".join(MissingProductPolicy),
             value=request.missing_policy[:40],
         )
+    if request.sales_policy not in set(SalesPolicy):
+        raise InvalidInputError(
+            "The treatment of sales must be one of {choices}, not '{value}'.",
+            choices=", ".join(SalesPolicy),
+            value=request.sales_policy[:40],
+        )
     if request.currency and not re.fullmatch("[A-Z]{3}", request.currency):
         raise InvalidInputError(
             "'{currency}' is not a currency code such as EUR.", currency=request.currency[:40]
@@ -138,6 +146,7 @@ def build_feed_config(request: rpc_schemas.AddFeed) -> FeedConfig:
         request.currency,
         request.database,
         request.allow_private,
+        SalesPolicy(request.sales_policy),
     )
 
 

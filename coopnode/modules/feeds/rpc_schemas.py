@@ -10,7 +10,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.modules.feeds.models import FeedConfig, MissingProductPolicy
+from coopnode.modules.feeds.models import FeedConfig, MissingProductPolicy, SalesPolicy
 from coopnode.modules.feeds.run_log import FeedRunResult
 
 
@@ -83,6 +83,7 @@ class AddFeed(RpcRequest[FeedView], tag="feed.add"):
     secret: str = ""
     replace: bool = False
     """Whether to update an existing feed of that name."""
+    sales_policy: str = SalesPolicy.AUTO.value
 
 
 class ListFeeds(RpcRequest[FeedList], tag="feed.list"):

@@ -281,7 +281,9 @@ class FeedScheduler:
             find_unchanged = reimport_protection.find_unchanged_records
             if reading and (unchanged := await self._host.read(find_unchanged, context, reading.format_name)):
                 await self._host.write(reimport_protection.keep_published_records, context, unchanged)
-            deduction = SalesDeduction(config.name, run.started_at_ms)
+            deduction = SalesDeduction(
+                config.name, run.started_at_ms, member_id=context.member_id, policy=config.get_sales_policy()
+            )
             await self._host.read(deduction.adjust_draft, context.import_draft)
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)

@@ -45,7 +45,7 @@ class FeedRow:
 
 
 class FeedTable(FeatureTable):
-    """Access to the `feeds`, `feed_records` and `feed_runs` tables."""
+    """Access to the `feeds`, `feed_records`, `feed_baselines` and `feed_runs` tables."""
 
     # Feeds
 
@@ -64,7 +64,7 @@ class FeedTable(FeatureTable):
     def delete(self, name: str) -> None:
         """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
         self._execute("DELETE FROM feeds WHERE name = ?", (name,))
-        for table in ("feed_records", "feed_runs", "feed_sales"):
+        for table in ("feed_records", "feed_baselines", "feed_runs", "feed_sales"):
             self._execute(f"DELETE FROM {table} WHERE feed = ?", (name,))
         self._execute("DELETE FROM jobs WHERE kind = 'stock_writeback' AND destination = ?", (name,))
 
@@ -134,10 +134,39 @@ class FeedTable(FeatureTable):
         ).fetchone()
         return None if row is None else (row[0], row[1])
 
-    def release_records(self, name: str, records: Iterable[tuple[str, bytes]]) -> None:
+    def release_records(self, name: str, records: Sequence[tuple[str, bytes]]) -> None:
         """Remove an import feed's ownership of the catalog records given as (collection, key) pairs."""
         rows = ((collection, key, name) for collection, key in records)
         self._execute_many("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
+        stock_keys = ((key,) for collection, key in records if collection == STOCK)
+        self._execute_many("DELETE FROM feed_baselines WHERE key = ?", stock_keys)
+
+    # Baselines: the quantities that a file last stated, for the stock records that have had sales since
+
+    def get_stock_owner(self, key: bytes) -> FeedRow | None:
+        """Return the feed that imports a stock record, or None."""
+        condition = "WHERE name = (SELECT feed FROM feed_records WHERE collection = ? AND key = ?)"
+        return self._select_one(FeedRow, condition, (STOCK, key))
+
+    def add_baseline(self, name: str, key: bytes, quantity_milli: int) -> None:
+        """Store the baseline of a stock record, unless it has one."""
+        sql = "INSERT OR IGNORE INTO feed_baselines (key, feed, quantity_milli) VALUES (?, ?, ?)"
+        self._execute(sql, (key, name, quantity_milli))
+
+    def set_baseline(self, name: str, key: bytes, quantity_milli: int | None) -> None:
+        """Replace the baseline of a stock record; None deletes it."""
+        self._execute("DELETE FROM feed_baselines WHERE key = ?", (key,))
+        if quantity_milli is not None:
+            self.add_baseline(name, key, quantity_milli)
+
+    def load_baselines(self, name: str) -> dict[bytes, int]:
+        """Return a feed's baselines by stock key."""
+        rows = self._execute("SELECT key, quantity_milli FROM feed_baselines WHERE feed = ?", (name,))
+        return {row[0]: row[1] for row in rows}
+
+    def delete_baselines(self, name: str) -> None:
+        """Delete all of a feed's baselines."""
+        self._execute("DELETE FROM feed_baselines WHERE feed = ?", (name,))
 
     # Run log
 

@@ -21,6 +21,11 @@ def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
 
 
 @Hook
+def order_changed_stock(tx: Transaction, key: bytes, before_milli: int) -> None:
+    """React to a sale or a return that changes the quantity in the stock record with this *key*."""
+
+
+@Hook
 def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
     """Adjust encoded *stock* records by key for the sales that their `CommitImport.source` did not know of."""
 

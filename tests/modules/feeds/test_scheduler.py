@@ -388,7 +388,7 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
 async def test_sales_between_any_two_steps_are_deducted_once(
     member: FeedHarness, monkeypatch: pytest.MonkeyPatch, change: int, local_change: int
 ) -> None:
-    member.add_feed(member.write_csv("x,X,1.00,500"))
+    member.add_feed(member.write_csv("x,X,1.00,500"), sales_policy="included")  # like a web shop
     await member.run_feed()
     member.write_csv("x,X,1.00,600", *(f"n{number},Nail,1.00,1" for number in range(4_000)))
     steps = list[str]()

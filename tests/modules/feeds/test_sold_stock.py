@@ -1,0 +1,127 @@
+"""A file cannot be told of sales, so its feed must not offer sold goods again."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.feeds.run_log import FeedRunStatus
+from coopnode.node.inventory.rpc_schemas import SetStock
+from tests.modules.feeds.harness import FeedHarness
+from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+
+@dataclass
+class FileShop:
+    """A seller whose file starts with 10 kg of plums."""
+
+    env: OrderEnvironment
+    feeds: FeedHarness
+
+    async def sync(self, quantity: float, *, price: str = "3.00", pears: int = 5, **options: object) -> str | None:
+        """Export the file, run its feed and return the stock of plums. *options* change the feed's settings."""
+        path = self.feeds.directory / "stock.csv"
+        rows = f"plums,Plums,{price},{quantity},kg,7\npears,Pears,2.00,{pears},kg,7\n"
+        path.write_text("sku,title,price,quantity,unit,tax\n" + rows)
+        if options:
+            self.feeds.add_feed(path, currency="EUR", **options)
+        run = await self.feeds.run_feed()
+        assert run.status in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED), run.error_message
+        return self.feeds.stock()["plums"]
+
+    async def sell(self, quantity: int | str) -> str:
+        order = self.env.buy(("plums", quantity))
+        if self.env.view_order("anna", order)["status"] == "ordered":  # a large part of the stock
+            self.env.send_event("anna", order, "accept")
+        await self.feeds.tick()
+        return order
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[FileShop]:
+    env = create_environment(tmp_path)
+    shop = FileShop(env, FeedHarness(env.net["anna"].context, env.net.clock, tmp_path))
+    assert await shop.sync(10, replace=False) == "10"
+    yield shop
+    await shop.feeds.client.close()
+    env.net.close()
+
+
+@pytest.mark.parametrize(("sold", "left"), [(4, "6"), ("0.5", "9.5"), (10, "0")])
+async def test_file_that_lacks_a_sale_does_not_undo_it(shop: FileShop, sold: int | str, left: str) -> None:
+    shop.env.send_event("anna", await shop.sell(sold), "shipment", status="shipped")
+    assert await shop.sync(10) == left
+    assert await shop.sync(10, pears=4) == left
+    assert await shop.sync(10, price="3.20") == left
+
+
+async def test_delivery_adds_only_what_has_arrived(shop: FileShop) -> None:
+    await shop.sell(4)
+    assert [await shop.sync(quantity) for quantity in (30, 30)] == ["26", "26"]
+
+
+async def test_sales_that_are_entered_in_the_source_count_once(shop: FileShop) -> None:
+    await shop.sell(4)
+    await shop.sell(2)
+    assert [await shop.sync(quantity) for quantity in (6, 4, 3, 20)] == ["4", "4", "3", "20"]
+
+
+async def test_canceled_goods_are_offered_again(shop: FileShop) -> None:
+    order = await shop.sell(4)
+    assert await shop.sync(10) == "6"
+    shop.env.send_event("bert", order, "cancel", lines=[[0, 3]])
+    assert await shop.sync(10) == "9"
+
+
+async def test_stock_that_is_set_to_the_files_quantity_follows_the_file_again(shop: FileShop) -> None:
+    await shop.sell(4)
+    shop.feeds.execute(rpc(SetStock), sku="plums", quantity_milli=10_000)
+    assert [await shop.sync(quantity) for quantity in (10, 12)] == ["10", "12"]
+
+
+async def test_source_that_never_has_the_sales_can_sell_too(shop: FileShop) -> None:
+    await shop.sync(10, replace=True, sales_policy="subtract")
+    await shop.sell(4)
+    assert [await shop.sync(quantity) for quantity in (9, 9, 4, 2, 12)] == ["5", "5", "0", "0", "10"]
+
+
+async def test_daily_count_replaces_the_stock(shop: FileShop) -> None:
+    await shop.sync(10, replace=True, sales_policy="included")
+    await shop.sell(10)
+    assert await shop.sync(10) == "10"
+    await shop.sell(4)
+    assert await shop.sync(6) == "6"
+    assert await shop.sync(6, replace=True, sales_policy="subtract") == "6"
+
+
+@pytest.mark.parametrize("first_step", range(0, 12, 2))
+async def test_sales_between_the_steps_of_a_run_count_once(
+    shop: FileShop, monkeypatch: pytest.MonkeyPatch, first_step: int
+) -> None:
+    await shop.sync(500)
+    steps = count()
+    orders = list[str]()
+
+    def sell_first(name: str, *arguments: object) -> object:
+        if next(steps) >= first_step:
+            orders.append(shop.env.buy(("plums", 1)))
+        return getattr(FeedHarness, name)(shop.feeds, *arguments)
+
+    with monkeypatch.context() as patch:
+        for name in ("read", "write", "run_action"):
+            patch.setattr(shop.feeds, name, partial(sell_first, name))
+        assert await shop.sync(600) == str(600 - len(orders))
+    assert orders
+    assert await shop.sync(600) == str(600 - len(orders))
+
+
+async def test_unknown_policy_is_refused(shop: FileShop) -> None:
+    with pytest.raises(InvalidInputError, match="auto, subtract, included"):
+        await shop.sync(10, replace=True, sales_policy="often")
