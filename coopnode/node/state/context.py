@@ -179,7 +179,9 @@ class NodeContext:
         if self.is_member:
             validation = ValidationContext(tx, self.require_coop(), self.env.now_ms())
             if heartbeats.was_off(validation, self.member_id, grace_period.MIN_SKIPPED_MS):
-                grace_period.start_grace_period(tx, validation.now_ms)
+                grace_period.start_grace_period(
+                    tx, validation.now_ms, heartbeats.load_heard_ms(validation, self.member_id)
+                )
         self._update_publisher(tx)
 
     @property

@@ -13,6 +13,8 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import fork_report
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.ingest.statement_rules import ValidationContext
+from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.protocol.orders.events import OrderEventKind
@@ -24,6 +26,7 @@ from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders import notifications, seller_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.filters import explain_status
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.shop.orders.limited_stock import LISTING, act, env, get_available, view
@@ -142,7 +145,7 @@ def test_nothing_expires_until_a_rollback_is_ruled_out_or_repaired(env: OrderEnv
     order = order_as_guest(env, 2)
     env.net.stop("anna")
     context = env.net.start("anna").context
-    pass_days(env, 12)
+    pass_days(env, 12)  # two days after it is due
     env.net.connect("anna")
     env.net.clock.tick(9)
     env.post.run_maintenance()
@@ -152,6 +155,85 @@ def test_nothing_expires_until_a_rollback_is_ruled_out_or_repaired(env: OrderEnv
     context.write(fork_report.clear_report)
     pass_days(env, 1)
     assert view(env, order)["status"] == "canceled"
+
+
+def run_on_days(env: OrderEnvironment, order: str, pauses_h: list[int], *, is_alone: bool) -> list[str]:
+    """Run the seller's node for ten hours after each pause. Return the order's status at the end of each day."""
+    statuses = []
+    for pause_h in pauses_h:
+        env.net.stop("anna")
+        env.net.clock.tick(pause_h * 60)
+        env.net.start("anna")
+        if not is_alone:
+            env.net.connect("anna")
+        publish_heartbeat(env)
+        pass_days(env, 10 / 24)
+        statuses.append(view(env, order)["status"])
+    return statuses
+
+
+def publish_heartbeat(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+
+    def publish(tx: Transaction) -> None:
+        validation = ValidationContext(tx, context.require_coop(), context.env.now_ms())
+        context.consensus.heartbeats.load_heartbeats(tx)
+        context.consensus.heartbeats.publish_heartbeat(validation, b"")
+
+    context.write(publish)
+
+
+def order_by_transfer(env: OrderEnvironment) -> str:
+    """Place a guest's order that is due to expire in 7 days."""
+    env.post.execute("anna", rpc(AddPaymentMethod), method={"kind": "transfer", "iban": "DE89370400440532013000"})
+    order = order_as_guest(env, 2, host="anna")
+    assert (view(env, order)["display_status"], get_available(env)) == ("awaiting_payment", 8)
+    return order
+
+
+@pytest.mark.on_file
+@pytest.mark.parametrize(("is_alone", "day"), [(False, 7), (True, 10)])
+def test_order_expires_on_a_node_that_is_off_every_night(env: OrderEnvironment, is_alone: bool, day: int) -> None:
+    order = order_by_transfer(env)
+    assert run_on_days(env, order, [14] * day, is_alone=is_alone)[-2:] == ["accepted", "canceled"]
+    assert get_available(env) == 10
+
+
+@pytest.mark.on_file
+@pytest.mark.parametrize("is_alone", [False, True])
+def test_order_expires_on_a_node_that_runs_only_on_market_days(env: OrderEnvironment, is_alone: bool) -> None:
+    """The order is due before the second day, which leaves the seller two days to record a payment."""
+    order = order_by_transfer(env)
+    assert run_on_days(env, order, [90] * 4, is_alone=is_alone)[-2:] == ["accepted", "canceled"]
+
+
+@pytest.mark.on_file
+def test_guest_data_is_deleted_on_a_node_that_runs_only_on_market_days(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2, host="anna")
+    act(env, order, "cancel")
+    for days, order_count in ((7, 1), (4, 0)):
+        run_on_days(env, order, [90] * days, is_alone=False)
+        context = env.net["anna"].context
+        assert len(context.database.read(lambda tx: tx.table(OrderTable).list_guest_checkout_ids())) == order_count
+
+
+@pytest.mark.on_file
+def test_repeated_starts_in_one_outage_use_up_no_grace_period(env: OrderEnvironment) -> None:
+    """A command opens a stopped node's database, but signs no heartbeat."""
+    order = order_by_transfer(env)
+    for _ in range(4):
+        env.net.stop("anna")
+        env.net.clock.tick(5 * 24 * 60)
+        env.net.start("anna")
+    assert run_on_days(env, order, [24], is_alone=False) == ["accepted"]
+
+
+@pytest.mark.on_file
+def test_restored_node_waits_a_month_for_a_neighbor(env: OrderEnvironment) -> None:
+    order = order_by_transfer(env)
+    context = env.net["anna"].context
+    context.write(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, context.env.now_ms()))
+    assert run_on_days(env, order, [14] * 30, is_alone=True)[-2:] == ["accepted", "canceled"]
 
 
 def test_late_payment_for_an_expired_order_is_due_as_a_refund(env: OrderEnvironment) -> None:

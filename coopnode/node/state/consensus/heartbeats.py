@@ -44,18 +44,19 @@ def find_silent_members(validation: ValidationContext, member_ids: Iterable[byte
     if validation.now_ms < validation.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
         return set()
     latest_ms = validation.now_ms - presence.get_silence_ms(state, is_dormant=False)
-    return {member_id for member_id in member_ids if _load_heard_ms(validation, member_id) <= latest_ms}
+    return {member_id for member_id in member_ids if load_heard_ms(validation, member_id) <= latest_ms}
 
 
 def was_off(validation: ValidationContext, own_id: bytes, duration_ms: int) -> bool:
     """Return whether this member's heartbeat shows that the node was off that long. Call before signing another."""
     return (
         validation.now_ms
-        > _load_heard_ms(validation, own_id) + presence.get_heartbeat_interval_ms(validation.state) + duration_ms
+        > load_heard_ms(validation, own_id) + presence.get_heartbeat_interval_ms(validation.state) + duration_ms
     )
 
 
-def _load_heard_ms(validation: ValidationContext, member_id: bytes) -> int:
+def load_heard_ms(validation: ValidationContext, member_id: bytes) -> int:
+    """Return the time of a member's latest sign of life."""
     heard_ms = presence.get_recorded_presence_ms(validation.state.members[member_id])
     data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
     return heard_ms if data is None else max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])

@@ -49,8 +49,10 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
     now_ms = context.env.now_ms()
     if expiry is None or expiry.at_ms > now_ms:
         return expiry
-    at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
-    if grace_period.may_be_outdated(tx, context.publisher, now_ms):
+    at_ms = expiry.at_ms
+    if at_ms > grace_period.get_enforced_until_ms(tx, now_ms):
+        at_ms = grace_period.get_grace_end_ms(tx, now_ms) or at_ms
+    if grace_period.may_be_outdated(tx, context.publisher, now_ms, expiry.at_ms):
         at_ms = max(at_ms, now_ms + grace_period.COMPARISON_MS)
     for holiday in SellerTerms(tx, context, context.member_id).holidays:
         if holiday.from_ms <= at_ms:

@@ -11,7 +11,7 @@ from functools import cache
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destination_settings import list_unconfirmed_settings
-from coopnode.node.state.grace_period import get_grace_end_ms
+from coopnode.node.state.grace_period import get_enforced_until_ms
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import MAX_INT64
@@ -58,9 +58,12 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
         erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
     is_recovering = 0 <= now_ms - mailbox.tx.meta.get_int(RESTORED_AT_KEY) < _RELINK_PERIOD_MS
-    cutoffs_ms = *get_cutoffs_ms(mailbox.context), 0 if is_recovering else MAX_INT64
+    enforced_ms = get_enforced_until_ms(mailbox.tx, now_ms)
+    cutoffs_ms = [cutoff_ms - (now_ms - enforced_ms) for cutoff_ms in get_cutoffs_ms(mailbox.context)]
+    unlinked_before_ms = MAX_INT64 if enforced_ms == now_ms else enforced_ms
+    cutoffs_ms.append(0 if is_recovering else unlinked_before_ms)
     order_ids = set(mailbox.tx.table(OrderTable).list_expired_guest_orders(*cutoffs_ms))
-    if not order_ids or get_grace_end_ms(mailbox.tx, now_ms) is not None:
+    if not order_ids:
         return
     context = mailbox.context
     if "guest_retention_days" in list_unconfirmed_settings(mailbox.tx, context.data_dir, context.config):
