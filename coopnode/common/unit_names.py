@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import get_locale
+from coopnode.common.money import format_number
 from coopnode.common.units import get_unit_symbol
+from coopnode.protocol.decimals import Quantity
 
 _PIECE_CODES = ("H87", "EA", "NAR", "NMP")
 _NAMES = {
@@ -64,6 +66,16 @@ def get_unit_name(code: str) -> str:
 def get_unit_label(code: str) -> str:
     """Return what follows a quantity, such as "kg" or "dozen": nothing for pieces or an unknown code."""
     return get_unit_symbol(code) or (get_unit_name(code) if code in _NAMES and code != "C62" else "")
+
+
+def is_piece_unit(code: str) -> bool:
+    """Return whether a unit code, which may be empty, counts plain pieces."""
+    return code in ("", "C62") or code in _PIECE_CODES
+
+
+def format_with_unit(quantity: Quantity | str, unit_label: str) -> str:
+    """Format a quantity with what it counts: "1.5 kg", "2 × 100 g", "2". Before a title, pass `unit_label or "×"`."""
+    return f"{format_number(quantity)} {unit_label}".rstrip()
 
 
 def find_unit_code(name: str) -> str | None:

@@ -20,7 +20,7 @@ CUSTOMER = {
     "shipping_city": "Valley",
     "shipping_country": "CH",
 }
-CartLine = tuple[str, str, int]
+CartLine = tuple[str, str, int | str]
 """(member, sku, quantity)"""
 
 

@@ -20,6 +20,7 @@ from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.companies.tables import CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -53,6 +54,7 @@ class CompanyOrderLine(Struct, frozen=True):
     quantity: Quantity
     is_deposit: bool = False
     """A deposit has the SKU of its goods."""
+    unit_label: str = ""
 
 
 class CompanyOrder(Struct, frozen=True, kw_only=True):
@@ -138,7 +140,9 @@ def add_details(tx: Transaction, order: CompanyOrder) -> CompanyOrder:
         return order
     state = load_order(tx, order.thread_id)
     lines = tuple(
-        CompanyOrderLine(line.quoted["sku"], line.quoted["title"], quantity, is_deposit(line.quoted))
+        CompanyOrderLine(
+            line.quoted["sku"], line.quoted["title"], quantity, is_deposit(line.quoted), describe_sale_unit(line.quoted)
+        )
         for line in state.lines
         if (quantity := state.get_billable_quantity(line))
     )

@@ -10,7 +10,7 @@ from typing import Annotated, Literal
 from msgspec import Meta, field
 
 from coopnode.common.schemas import ApiRequest, ApiResponse, HexHash, MemberId, TimestampMs, describe_field
-from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.schemas import PriceSchema, UnitLabel
 
 RoomItemKey = Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Key of an item in the room.")]
 RoomId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Room ID.")]
@@ -198,6 +198,7 @@ class OfferLineSchema(ApiResponse, frozen=True, kw_only=True):
 
     title: str
     quantity: DecimalText
+    unit_label: UnitLabel
     total: PriceSchema
     weight_tolerance_bp: Annotated[int, describe_field("By how much the billed weight may exceed the quantity.")]
 

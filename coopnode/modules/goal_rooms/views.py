@@ -30,6 +30,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -383,6 +384,7 @@ class _RoomSerializer:
                     schemas.OfferLineSchema(
                         title=line.quoted["title"],
                         quantity=str(line.quoted["quantity"]),
+                        unit_label=describe_sale_unit(line.quoted),
                         total=PriceSchema.from_minor(line.due_minor, currency),
                         weight_tolerance_bp=line.quoted.get("weight_tolerance_bp", 0),
                     )

@@ -9,13 +9,14 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from coopnode.modules.pickup_routes import NOTHING_TO_COLLECT, STOP_DROPPED, service
+from coopnode.node.catalog.unit_prices import describe_sale_unit, parse_title_amount
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party
-from coopnode.protocol.orders.bodies import EventBody, PickupReport, RequestBody
+from coopnode.protocol.orders.bodies import EventBody, PickupReport, QuoteLine, RequestBody
 from coopnode.protocol.orders.events import (
     ORDER_MESSAGE_KIND,
     OrderEventKind,
@@ -184,9 +185,16 @@ def _get_status(order: OrderState) -> PickupStatus:
     return PickupStatus.READY if is_waiting and order.status is OrderStatus.SHIPPED else PickupStatus.COLLECTED
 
 
+def _describe_goods(line: QuoteLine) -> str:
+    """Return a line's title for the carrier. The message has no field for the unit."""
+    unit = describe_sale_unit(line).removeprefix("× ")
+    suffix = f" ({unit})" if unit and not parse_title_amount(line["title"].casefold()) else ""
+    return line["title"][: MAX_TITLE_BYTES // 4 - len(suffix)] + suffix
+
+
 def _describe_stop(order: OrderState) -> PickupReport:
     goods = [
-        [line.quoted["title"][: MAX_TITLE_BYTES // 4], encode_decimal(line.supplied)]
+        [_describe_goods(line.quoted), encode_decimal(line.supplied)]
         for line in order.lines
         if line.supplied and not is_deposit(line.quoted)
     ]

@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from coopnode.common.money import format_tax_rate
+from coopnode.common.unit_names import format_with_unit
 from coopnode.modules.goal_rooms.schemas import RoomResponse
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.schemas import RfqSchema
@@ -123,7 +124,7 @@ def _print_quotes(result: schemas.RfqQuoteList) -> None:
 
 
 def _format_item(item: schemas.OfferedItem) -> str:
-    text = f"{item.quantity} x {item.sku}: {item.net_amount.text} net"
+    text = f"{format_with_unit(item.quantity, item.unit_label or 'x')} {item.sku}: {item.net_amount.text} net"
     if item.weight_tolerance_bp:
         text += f" (up to {format_tax_rate(item.weight_tolerance_bp)}% more by final weight)"
     if item.covered_percent is None:

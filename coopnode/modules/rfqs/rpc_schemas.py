@@ -39,6 +39,7 @@ class OfferedItem(Struct):
     """By how much the seller may raise the quantity, and with it the amount, after the order."""
     unit: str = ""
     """The code of the quantity's measure; empty if it is counted."""
+    unit_label: str = ""
 
 
 class RfqQuote(Struct):

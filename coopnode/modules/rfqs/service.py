@@ -17,7 +17,7 @@ from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, 
 from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
-from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -182,6 +182,7 @@ def build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]
             PriceSchema.from_minor(net_minor, currency),
         )
         item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices, unit=get_measure_unit(line.quoted))
+        item.unit_label = describe_sale_unit(line.quoted)
         item.weight_tolerance_bp = max(
             other.get("weight_tolerance_bp", 0) for other in quote["lines"] if other["sku"] == sku
         )

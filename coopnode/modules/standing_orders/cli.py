@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.unit_names import format_with_unit
 from coopnode.modules.standing_orders import rpc_schemas as schemas
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
@@ -68,7 +69,9 @@ def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> Non
         status = f"paused. {view.problem or ''}" if view.is_paused else f"next on {view.next_date}"
         output.print_line(f"{view.id[:8]}  weeks between orders: {view.interval_weeks}, {status}".rstrip())
         for part in view.parts:
-            items = ", ".join(f"{item.quantity} x {item.title}" for item in part.items)
+            items = ", ".join(
+                f"{format_with_unit(item.quantity, item.unit_label or 'x')} {item.title}" for item in part.items
+            )
             total = part.current_total.text if part.current_total else "not available as ordered"
             consent = " (higher than agreed: see `coopnode standing-order accept-prices`)" if part.needs_consent else ""
             output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())

@@ -25,6 +25,7 @@ class StandingItemView(Struct):
     title: str
     quantity: Quantity
     is_available: bool
+    unit_label: str = ""
 
 
 class StandingPartView(Struct, kw_only=True):

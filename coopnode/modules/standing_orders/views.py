@@ -9,6 +9,7 @@ from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
 from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
@@ -108,7 +109,10 @@ def _estimate(
     items = []
     for line in (line for part in (first, *others) for line in part.lines):
         title = (line.listing or {}).get("title", line.item.sku)
-        items.append(StandingItemView(line.item.sku, title, line.item.quantity, not line.unavailable_reason))
+        unit_label = describe_sale_unit(line.listing or {})
+        items.append(
+            StandingItemView(line.item.sku, title, line.item.quantity, not line.unavailable_reason, unit_label)
+        )
     is_complete = not others and all(item.is_available for item in items) and first.can_be_ordered
     if not is_complete or method not in ("", first.shipping_methods[first.method_index]["name"]):
         return items, None

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.cli import output
 from coopnode.node.cli.context import json_option, with_examples
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
@@ -155,6 +156,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
 def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     """Describe an order and its status, given the order's verified proof."""
     from coopnode.common.money import format_minor
+    from coopnode.node.catalog.unit_prices import describe_sale_unit
     from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
     from coopnode.shop.payments.views import (
         build_payment_view,
@@ -170,7 +172,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     label = f"{'a guest of member' if is_guest_party(order.buyer) else 'member'} {buyer[:12]}"
     total = format_minor(order.total.total_minor, order.currency) if order.currency else "no price yet"
     items = ", ".join(
-        f"{quantity} x {line.quoted['title']}"
+        f"{format_with_unit(quantity, describe_sale_unit(line.quoted) or 'x')} {line.quoted['title']}"
         for line in order.lines
         if (quantity := order.get_billable_quantity(line))
     )

@@ -50,6 +50,9 @@ class ListingProofRequest(ApiRequest, frozen=True, kw_only=True):
     sku: Annotated[str, describe_field("The seller's SKU.")]
 
 
+UnitLabel = Annotated[str, describe_field("What the quantity counts, for display: kg, × 100 g. Empty for pieces.")]
+
+
 class PriceSchema(ApiResponse, frozen=True, kw_only=True):
     """An amount of money."""
 

@@ -13,9 +13,9 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
-from coopnode.common.i18n import format_scaled
+from coopnode.common.i18n import format_scaled, ngettext
 from coopnode.common.money import format_minor
-from coopnode.common.unit_names import get_unit_label
+from coopnode.common.unit_names import format_with_unit, get_unit_label, is_piece_unit
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
 from coopnode.node.catalog.listing_views import PriceView
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
@@ -53,15 +53,29 @@ def get_measure_unit(listing: Mapping[str, Any]) -> str:
 
 
 def describe_sale_unit(listing: Mapping[str, Any]) -> str:
-    """Return what a quantity of a listing or quote line counts: "kg", "dozen" or "× 100 g".
+    """Return what a quantity of a listing or quote line counts: "kg", "dozen", "× 100 g" or "× 6 pieces".
 
     The result is empty for pieces, and for a package whose title states its size.
     """
-    label = get_unit_label(listing.get("unit", ""))
+    unit = listing.get("unit", "")
+    label = get_unit_label(unit)
     pack_milli = listing.get("pack_milli", 1_000)
-    if not label or pack_milli == 1_000:
+    if pack_milli == 1_000:
         return label
-    return "" if parse_title_amount(listing["title"].casefold()) else f"× {format_scaled(pack_milli, 3)} {label}"
+    count, fraction = divmod(pack_milli, 1_000)
+    title = listing["title"].casefold()
+    if parse_title_amount(title) or (not fraction and str(count) in re.findall(r"\d+", title)):
+        return ""
+    if label:
+        return f"× {format_scaled(pack_milli, 3)} {label}"
+    if fraction or not is_piece_unit(unit):
+        return ""
+    return "× " + ngettext("{number} piece", "{number} pieces", count)
+
+
+def format_sale_item(listing: Mapping[str, Any], quantity: Quantity) -> str:
+    """Format a quantity of a listing or quote line: "1.5 kg Plums", "2 × Broom"."""
+    return f"{format_with_unit(quantity, describe_sale_unit(listing) or '×')} {listing['title']}"
 
 
 def get_quantity_step(listing: ListingDetails) -> Quantity:

@@ -15,7 +15,7 @@ from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.schemas import ListingPriceSchema
-from coopnode.node.catalog.unit_prices import format_listing_price
+from coopnode.node.catalog.unit_prices import describe_sale_unit, format_listing_price
 from coopnode.node.inventory import product_states
 from coopnode.node.inventory import rpc_schemas as schemas
 from coopnode.node.inventory.price_schedules import REGULAR_PRICE, add_net_default, get_amount, get_price, replace_price
@@ -267,6 +267,7 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: List
         is_published=tx.inventory.get_unpublished(key) is None,
         category=CATEGORY_SEPARATOR.join(listing.get("category", ())),
         image=next(iter(list_image_sources(listing)), ""),
+        unit_label=describe_sale_unit(listing),
     )
 
 
@@ -318,7 +319,7 @@ def get_stock_history(tx: Transaction, context: NodeContext, request: schemas.Ge
         )
         for row in rows[request.offset : request.offset + request.limit]
     ]
-    return schemas.StockHistory(item.sku, item.title, item.quantity, len(rows), movements)
+    return schemas.StockHistory(item.sku, item.title, item.quantity, len(rows), movements, item.unit_label)
 
 
 OPERATIONS = (

@@ -40,6 +40,8 @@ class InventoryItem(Struct):
     """A path such as "Food > Flour", or empty."""
     image: str
     """The hash in hex or the URL of the first image, or empty."""
+    unit_label: str
+    """What the quantity counts, such as "kg"; empty for pieces."""
 
 
 class SalePrice(Struct, frozen=True):
@@ -185,6 +187,7 @@ class StockHistory(Struct):
     quantity: str | None
     total: int
     movements: list[StockMovementView]
+    unit_label: str
 
 
 class GetStockHistory(RpcRequest[StockHistory], tag="stock.history"):

@@ -17,7 +17,7 @@ from coopnode.common.i18n import Message, translate_message
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import UnitPriceSchema
 from coopnode.node.catalog.search.seller_ranking_factors import MemberLocations
-from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.node.p2p import remote_catalogs
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -244,6 +244,7 @@ def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
         sku=item.sku,
         title=listing.get("title", item.sku),
         unit=get_measure_unit(listing),
+        unit_label=describe_sale_unit(listing),
         requested_quantity=item.quantity,
         quantity=quantity,
         unavailable_reason=row.unavailable_reason,

@@ -11,7 +11,7 @@ from typing import Annotated
 from msgspec import Meta, field
 
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
-from coopnode.node.catalog.schemas import PriceSchema, SellerAbsenceName, UnitPriceSchema
+from coopnode.node.catalog.schemas import PriceSchema, SellerAbsenceName, UnitLabel, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_ORDER_LINES, MAX_TITLE_BYTES
 from coopnode.shop.orders.schemas import (
@@ -65,6 +65,7 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
     sku: str
     title: str
     unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
+    unit_label: UnitLabel
     requested_quantity: Quantity
     quantity: Annotated[Quantity, describe_field("Quantity that can be supplied; 0 if none.")]
     unavailable_reason: Annotated[

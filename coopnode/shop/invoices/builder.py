@@ -18,6 +18,7 @@ from coopnode.common import units
 from coopnode.common.country_defaults import NATIONAL_TAX_NAMES
 from coopnode.common.i18n import _
 from coopnode.common.money import currency_exponent, format_tax_rate
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
@@ -366,6 +367,7 @@ def _build_line(order: OrderState, index: int, quantity: Quantity) -> DocumentLi
         ordered=Decimal(order.lines[index].ordered),
         gtin=quoted.get("gtin", ""),
         unit=quoted["unit"] if is_measured else PIECE_UNIT_CODE,
+        pack_label="" if is_measured else describe_sale_unit(quoted),
     )
 
 

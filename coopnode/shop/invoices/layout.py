@@ -13,7 +13,7 @@ from coopnode.common import i18n
 from coopnode.common.country_defaults import TAX_INVOICE_COUNTRIES
 from coopnode.common.i18n import _, format_day
 from coopnode.common.money import format_base_price, format_money, format_number
-from coopnode.common.unit_names import get_unit_label
+from coopnode.common.unit_names import format_with_unit, get_unit_label
 from coopnode.protocol.decimals import ExactNumber, round_half_up, round_to_places
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.shop.invoices import bank_details, signed_accounts, tax_ids
@@ -169,8 +169,8 @@ def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
 
 
 def _format_shipped_line(line: DocumentLine) -> ItemRow:
-    outstanding = _format_quantity(line.outstanding, line.unit) if line.outstanding else ""
-    return ItemRow(line.title, (_format_quantity(line.quantity, line.unit), outstanding), line.sku)
+    outstanding = _format_quantity(line.outstanding, line) if line.outstanding else ""
+    return ItemRow(line.title, (_format_quantity(line.quantity, line), outstanding), line.sku)
 
 
 def _iter_priced_rows(document: OrderDocument, is_net: bool) -> Iterator[ItemRow]:
@@ -188,11 +188,11 @@ def _iter_priced_rows(document: OrderDocument, is_net: bool) -> Iterator[ItemRow
 def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: bool) -> ItemRow:
     amounts = line.amounts
     currency = document.currency
-    quantity = _format_quantity(line.quantity, line.unit)
+    quantity = _format_quantity(line.quantity, line)
     if amounts is None:
         return ItemRow(line.title, (quantity, "", "", _("unavailable")), line.sku)
     if document.kind is DocumentKind.CONFIRMATION and line.quantity != line.ordered:
-        quantity += " " + _("of {number}", number=format_number(line.ordered))
+        quantity += " " + _("of {number}", number=_format_quantity(line.ordered, line))
     note = ""
     if amounts.discount_minor:
         regular_minor = amounts.net_price_minor if is_net else amounts.quoted_list_price_minor
@@ -308,8 +308,8 @@ def _list_footer_items(seller: DocumentParty) -> list[str]:
     return list(filter(None, items))
 
 
-def _format_quantity(quantity: Decimal, unit: str) -> str:
-    return f"{format_number(quantity)}\u00a0{get_unit_label(unit)}".strip()
+def _format_quantity(quantity: Decimal, line: DocumentLine) -> str:
+    return format_with_unit(quantity, line.pack_label or get_unit_label(line.unit)).replace(" ", "\u00a0", 1)
 
 
 def _format_rate(document: OrderDocument, tax: DocumentTax) -> str:

@@ -158,6 +158,8 @@ class DocumentLine(_BoundedNumbers, frozen=True, kw_only=True):
     """BT-128."""
     order_line: int = 0
     """The line's number in its order (BT-132), if that is not `number`."""
+    pack_label: str = ""
+    """For a package whose title does not state its size, such as "× 100 g". Its `unit` is the piece."""
 
 
 class DocumentAdjustment(Struct, frozen=True):

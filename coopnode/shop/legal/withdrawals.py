@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.common.email_addresses import normalize_email, parse_email
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import format_number
+from coopnode.node.catalog.unit_prices import format_sale_item
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -151,7 +151,7 @@ def _build_view(tx: Transaction, order: OrderState, event: OrderEvent) -> Withdr
         name=private.get("name", ""),
         email=normalize_email(private.get("email", "")),
         items=[
-            f"{format_number(decode_decimal(quantity))} × {order.lines[number].quoted['title']}"
+            format_sale_item(order.lines[number].quoted, decode_decimal(quantity))
             for number, quantity in body.get("lines", ())
             if number < len(order.lines)
         ],

@@ -13,10 +13,11 @@ from itertools import islice
 
 from msgspec import Struct
 
-from coopnode.common import i18n, units
+from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _, translate_message
-from coopnode.common.money import format_money, format_number
+from coopnode.common.money import format_money
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -187,8 +188,8 @@ def _describe_changes(order: OrderView) -> Iterator[str]:
         if line is None and item.title != item.sku:
             yield format_row(item.title, _("No longer available"))
         elif line is not None and line.quantity != item.quantity:
-            difference = _describe_difference(item.quantity, line.quantity)
-            yield f"{_format_item(line.quantity, line.unit, line.title)} ({difference})"
+            difference = _describe_difference(item.quantity, line.quantity, line.unit_label)
+            yield f"{_format_item(line.quantity, line.unit_label, line.title)} ({difference})"
     yield from (warning.translate() for warning in order.warnings)
     if order.joint_payment and order.id in order.joint_payment.orders:
         yield _(
@@ -236,9 +237,9 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
 def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
     items = [
         EmailRow(
-            _format_item(line.quantity, line.unit, line.title),
+            _format_item(line.quantity, line.unit_label, line.title),
             format_money(line.amount.after.minor, currency),
-            _describe_difference(line.previous_quantity, line.quantity),
+            _describe_difference(line.previous_quantity, line.quantity, line.unit_label),
         )
         for line in amendment.lines
     ]
@@ -292,7 +293,7 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     if not order.lines or order.total is None or order.status in _FAILED_STATUSES:
         # The title of an unknown product is its SKU, which is the buyer's text.
         known_items = (item for item in order.requested_items if item.title != item.sku)
-        items = [EmailRow(_format_item(item.quantity, "", item.title)) for item in known_items]
+        items = [EmailRow(_format_item(item.quantity, item.unit_label, item.title)) for item in known_items]
         return EmailSection(heading, lines, quote, items)
     totals = list(_iter_totals(order, order.total.minor))
     return EmailSection(heading, lines, quote, list(_iter_items(order)), totals)
@@ -303,19 +304,20 @@ def _iter_items(order: OrderView) -> Iterator[EmailRow]:
         if line.quantity or line.ordered:
             amount = format_money(line.amount.minor, order.currency)
             yield EmailRow(
-                _format_item(line.quantity, line.unit, line.title),
+                _format_item(line.quantity, line.unit_label, line.title),
                 amount if line.tax_included else f"{amount} {_('plus tax')}",
-                _describe_difference(line.ordered, line.quantity),
+                _describe_difference(line.ordered, line.quantity, line.unit_label),
             )
 
 
-def _format_item(quantity: Quantity, unit: str, title: str) -> str:
-    symbol = (unit and units.get_unit_symbol(unit)) or "×"
-    return f"{format_number(quantity)} {symbol} {title}"
+def _format_item(quantity: Quantity, unit_label: str, title: str) -> str:
+    return f"{format_with_unit(quantity, unit_label or '×')} {title}"
 
 
-def _describe_difference(before: Quantity, after: Quantity) -> str:
-    return _("instead of {quantity}", quantity=format_number(before)) if before and before != after else ""
+def _describe_difference(before: Quantity, after: Quantity, unit_label: str) -> str:
+    if not before or before == after:
+        return ""
+    return _("instead of {quantity}", quantity=format_with_unit(before, unit_label))
 
 
 def _iter_totals(order: OrderView, total_minor: int) -> Iterator[EmailRow]:

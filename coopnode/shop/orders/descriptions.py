@@ -5,12 +5,13 @@ The texts never identify the buyer. Event descriptions omit the actor, whom the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import cast
+from collections.abc import Iterable, Mapping
+from typing import Any, cast
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
-from coopnode.common.money import format_money, format_number
+from coopnode.common.money import format_money
+from coopnode.node.catalog.unit_prices import format_sale_item
 from coopnode.node.storage.tables.messages import DeliveryFailure, OutboxEntry
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
@@ -310,12 +311,12 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:
-    """Format quantities as "2 × Flour, 1 × Salt", abbreviating long lists."""
-    return _format_items((order.lines[number].quoted["title"], quantity) for number, quantity in rows)
+    """Format quantities as "2 × Flour, 1.5 kg Plums", abbreviating long lists."""
+    return _format_items((order.lines[number].quoted, quantity) for number, quantity in rows)
 
 
-def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
-    items = [f"{format_number(quantity)} × {title}" for title, quantity in rows]
+def _format_items(rows: Iterable[tuple[Mapping[str, Any], Quantity]]) -> str:
+    items = [format_sale_item(line, quantity) for line, quantity in rows]
     if len(items) > _MAX_TITLES + 1:
         hidden_count = len(items) - _MAX_TITLES
         items[_MAX_TITLES:] = [ngettext("{number} more", "{number} more", hidden_count)]
@@ -358,9 +359,7 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
         for change in body.get("changes", ())
         if "quantity" in change and change["line"] < len(order.lines)
     ]
-    items = _format_items(
-        (line["title"], decode_decimal(line["quantity"])) for line in (*changed, *body.get("additions", ()))
-    )
+    items = _format_items((line, decode_decimal(line["quantity"])) for line in (*changed, *body.get("additions", ())))
     return f"{label}: {items}" if items else label
 
 

@@ -7,10 +7,12 @@ import io
 from collections.abc import Iterator
 from datetime import datetime, tzinfo
 from fractions import Fraction
+from itertools import zip_longest
 
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
@@ -29,7 +31,7 @@ UTF8_BOM = "\ufeff"
 EXPORT_COLUMNS = (
     *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "unit_price", "amount", "currency"),
     *("tax_percent", "tax_included", "shipped", "received", "returned", "invoices", "purchase_order_number"),
-    *("payment_status", "delivery_date", "shipping_method"),
+    *("payment_status", "delivery_date", "shipping_method", "unit"),
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
@@ -57,9 +59,11 @@ def export_orders(tx: Transaction, context: NodeContext, request: schemas.Export
         payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
         day, _hours = get_delivery_day(order)
         method = (order.shipping_method or {}).get("name", "")
+        rows = _iter_csv_rows(order_row, order, catalog, context.config.zone)  # the order's lines come first
+        units = (describe_sale_unit(line.quoted).removeprefix("× ") for line in order.lines)
         writer.writerows(
-            (*cells, numbers, purchase_order, payment, escape_csv_formula(day), escape_csv_formula(method))
-            for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
+            (*cells, numbers, purchase_order, payment, escape_csv_formula(day), escape_csv_formula(method), unit)
+            for cells, unit in zip_longest(rows, units, fillvalue="")
         )
     return schemas.OrderCsvBatch(len(order_rows), output.getvalue())
 

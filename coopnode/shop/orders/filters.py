@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from coopnode.common import i18n, units
 from coopnode.common.i18n import Message
-from coopnode.common.money import format_number
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.checkout import CheckoutOrderView
@@ -66,9 +66,9 @@ def find_shortage(order: CheckoutOrderView) -> Shortage | None:
     return Shortage(lines, answers[-1].text)
 
 
-def format_unavailable_reason(reason: str, available: Quantity) -> str:
+def format_unavailable_reason(reason: str, available: Quantity, unit_label: str = "") -> str:
     """Explain why a cart line cannot be supplied as requested."""
-    quantity = format_number(available)
+    quantity = format_with_unit(available, unit_label)
     labels = {
         quotes.UNKNOWN_SKU: _("No longer available"),
         quotes.SELLER_AWAY: _("Cannot be ordered at the moment"),

@@ -39,6 +39,7 @@ class SoldLine(Struct, frozen=True, array_like=True):
     quantity: Decimal
     total_minor: int
     """Including tax, after discounts."""
+    pack_milli: int = 1_000
 
 
 def list_sold_lines(order: OrderState) -> list[SoldLine]:
@@ -50,6 +51,7 @@ def list_sold_lines(order: OrderState) -> list[SoldLine]:
             line.quoted.get("unit", ""),
             Decimal(line.quantity),
             line.gross_minor - line.allowance_minor,
+            line.quoted.get("pack_milli", 1_000),
         )
         for line in order.total.lines
         if line.quantity and not is_deposit(line.quoted)

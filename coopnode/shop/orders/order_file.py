@@ -9,6 +9,7 @@ from __future__ import annotations
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.consensus import state_proofs
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
@@ -68,6 +69,7 @@ def verify_order_record(coop: LocalCoopView, catalog: CatalogReader, data: bytes
             {
                 "title": line.quoted["title"],
                 "quantity": line.quantity,
+                "unit_label": describe_sale_unit(line.quoted),
                 "amount": views.build_optional_price(line.amount_minor, order.currency),
             }
             for line in order.total.lines

@@ -281,9 +281,16 @@ def _get_unavailable_lines(order: CheckoutOrderView) -> list[Json]:
     if order.quote is None or order.status != "quoted":
         return []
     titles = {item.sku: item.title for item in order.requested_items}
+    units = {item.sku: item.unit_label for item in order.requested_items}
     quantities = {line.sku: line.quantity for line in order.lines}
     return [
-        {"sku": sku, "title": titles.get(sku, sku), "quantity": quantities.get(sku, 0), "reason": reason}
+        {
+            "sku": sku,
+            "title": titles.get(sku, sku),
+            "quantity": quantities.get(sku, 0),
+            "unit_label": units.get(sku, ""),
+            "reason": reason,
+        }
         for sku, reason in order.quote.unavailable
     ]
 

@@ -81,6 +81,7 @@ class RequestedItem(Struct):
     sku: str
     title: str
     quantity: Quantity
+    unit_label: str = ""
 
 
 class OrderLineView(schemas.OrderLineSchema, frozen=True, kw_only=True):

@@ -6,8 +6,9 @@ from datetime import date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from itertools import pairwise
 
-from msgspec import Struct, json
+from msgspec import Struct, json, structs
 
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.indexing import SoldLine, list_sold_lines
@@ -40,7 +41,7 @@ class ProductSales(Struct):
 
     sku: str
     title: str
-    unit: str
+    unit_label: str
     currency: str
     quantities: list[Decimal]
     """For each period."""
@@ -71,7 +72,7 @@ def sum_sales(tx: Transaction, periods: ReportPeriods) -> list[CurrencySales]:
 
 def sum_product_sales(tx: Transaction, periods: ReportPeriods) -> list[ProductSales] | None:
     """Return the products, best sellers first, or None while more than `MAX_UNINDEXED_ORDERS` await indexing."""
-    products: dict[tuple[str, str, str], ProductSales] = {}
+    products: dict[tuple[str, str, int, str], ProductSales] = {}
     unindexed_count = 0
     for index, (start_ms, end_ms) in enumerate(pairwise(periods.boundaries_ms)):
         rows = tx.table(OrderTable).list_sold_lines(start_ms, end_ms)
@@ -80,10 +81,12 @@ def sum_product_sales(tx: Transaction, periods: ReportPeriods) -> list[ProductSa
             return None
         for row in rows:
             for line in _load_lines(tx, row):
-                key = (line.sku, line.unit, row.currency)
+                key = (line.sku, line.unit, line.pack_milli, row.currency)
                 if key not in products:
                     quantities = [Decimal()] * len(periods.first_days)
-                    products[key] = ProductSales(line.sku, line.title, line.unit, row.currency, quantities)
+                    products[key] = ProductSales(
+                        line.sku, line.title, describe_sale_unit(structs.asdict(line)), row.currency, quantities
+                    )
                 product = products[key]
                 product.title = line.title  # A renamed product gets its latest title.
                 product.quantities[index] += line.quantity

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, field
 
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
-from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.node.catalog.schemas import PriceSchema, UnitLabel, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.legal.schemas import LegalTextVersion
 from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
@@ -93,6 +93,7 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     unit_price: UnitPriceSchema
     amount: PriceSchema
     unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
+    unit_label: UnitLabel
     is_deposit: Annotated[bool, describe_field("Whether this is the refundable deposit for the line before it.")]
     weight_tolerance_bp: WeightTolerance
     fulfillment: Annotated[str, describe_field("digital or service; empty for physical goods.")]
@@ -145,6 +146,7 @@ class AmendedLineSchema(ApiResponse, frozen=True, kw_only=True):
     sku: str
     title: str
     unit: str
+    unit_label: UnitLabel
     previous_quantity: Annotated[Quantity, describe_field("0 for an added line.")]
     quantity: Quantity
     unit_price: UnitPriceSchema

@@ -6,7 +6,8 @@ Customer data is shown only to the order's two parties, and only until it is era
 from __future__ import annotations
 
 from bisect import insort
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from msgspec import convert
 from msgspec.structs import replace
@@ -15,7 +16,7 @@ from coopnode.common.i18n import Message, _, format_calendar_date, to_entered_da
 from coopnode.common.money import format_minor, format_tax_rate
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
-from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import suspect_threads
 from coopnode.node.state.context import NodeContext
@@ -397,6 +398,7 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.Orde
         unit_price=UnitPriceSchema.from_line(quoted, order.currency),
         amount=PriceSchema.from_minor(compute_line_amount(quoted, quantity), order.currency),
         unit=get_measure_unit(quoted),
+        unit_label=describe_sale_unit(quoted),
         is_deposit=is_deposit(quoted),
         fulfillment=quoted.get("fulfillment", ""),
         weight_tolerance_bp=quoted.get("weight_tolerance_bp"),
@@ -523,11 +525,12 @@ def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: Order
     request = order.request or {"items": []}
     if "rfq" not in request:
         return [
-            schemas.RequestedItem(
-                sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity)
-            )
-            for sku, quantity in request["items"]
+            _build_item(sku, catalog.get_listing(seller_id, sku) or {}, quantity) for sku, quantity in request["items"]
         ]
     goods = [line.quoted for line in order.lines if not line.quoted.get("deposit")]
-    quoted = [schemas.RequestedItem(line["sku"], line["title"], decode_decimal(line["quantity"])) for line in goods]
+    quoted = [_build_item(line["sku"], line, line["quantity"]) for line in goods]
     return quoted or [schemas.RequestedItem("", text, 1) for text in request["rfq"]["descriptions"]]
+
+
+def _build_item(sku: str, product: Mapping[str, Any], quantity: int | str) -> schemas.RequestedItem:
+    return schemas.RequestedItem(sku, product.get("title", sku), decode_decimal(quantity), describe_sale_unit(product))

@@ -23,6 +23,7 @@ from coopnode.common.i18n import format_day
 from coopnode.common.measures import GRAMS_PER_OUNCE, GRAMS_PER_POUND, METERS_PER_MILE
 from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
+from coopnode.common.unit_names import format_with_unit
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import opening_hours, unit_prices, variants
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
@@ -31,7 +32,7 @@ from coopnode.node.catalog.schemas import ListingPriceSchema, PriceSchema, UnitP
 from coopnode.node.governance import labels as governance_labels
 from coopnode.node.governance.procedure.schedule import format_moment
 from coopnode.node.governance.schemas import PolicyParameterSchema
-from coopnode.protocol.decimals import ExactNumber
+from coopnode.protocol.decimals import ExactNumber, Quantity
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.orders.bodies import QuoteLine, select_fields
@@ -174,6 +175,11 @@ def format_stock(stock: Json, unit: str = "") -> str:
 def format_quantity(milli: int, unit: str = "") -> str:
     """Format thousandths of a unit: "2.5 kg", "6"."""
     return f"{i18n.format_scaled(milli, 3)} {units.get_unit_symbol(unit)}".rstrip()
+
+
+def format_unbroken_quantity(quantity: Quantity | str, unit_label: str) -> str:
+    """Like `format_with_unit`, but without a line break."""
+    return format_with_unit(quantity, unit_label).replace(" ", "\u00a0")
 
 
 def format_package_size(milli: int, unit: str = "") -> str:
@@ -458,6 +464,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "member_status": format_member_status,
     "next_action": order_descriptions.get_next_action_label,
     "number": format_number,
+    "with_unit": format_unbroken_quantity,
     "sale_unit": unit_prices.describe_sale_unit,
     "measure_unit": unit_prices.get_measure_unit,
     "message": render_message,

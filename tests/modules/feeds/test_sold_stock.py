@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -25,7 +26,7 @@ class FileShop:
     env: OrderEnvironment
     feeds: FeedHarness
 
-    async def sync(self, quantity: float, *, price: str = "3.00", pears: int = 5, **options: object) -> str | None:
+    async def sync(self, quantity: float, *, price: str = "3.00", pears: int = 5, **options: Any) -> str | None:
         """Export the file, run its feed and return the stock of plums. *options* change the feed's settings."""
         path = self.feeds.directory / "stock.csv"
         rows = f"plums,Plums,{price},{quantity},kg,7\npears,Pears,2.00,{pears},kg,7\n"

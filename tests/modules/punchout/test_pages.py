@@ -113,7 +113,7 @@ async def test_cart_is_transferred_edited_ordered_and_confirmed(
     visitor, location = await start(shop)
     assert (location, await visitor.is_signed_in()) == ("/", False)
     assert "Harbor Canteen GmbH" in (await visitor.page("/")).text
-    await visitor.add_to_cart((mill, "cheese", "1.5"), (mill, "screw", 200))  # type: ignore[arg-type]
+    await visitor.add_to_cart((mill, "cheese", "1.5"), (mill, "screw", 200))
     for response in (await visitor.get("/cart/checkout"), await visitor.post("/cart/checkout", {})):
         assert response.headers["Location"] == "/cart/punchout"
     cart, canceled = (cxml.validate(value) for _name, value in await get_transfer_fields(visitor))

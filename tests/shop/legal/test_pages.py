@@ -91,7 +91,7 @@ async def test_withdrawal_from_the_order_page(shop: RunningNode) -> None:
         assert (await guest.post(path, form | {"quantity0": "1"})).headers["Location"] == path
     receipt = (await guest.page(path)).text
     assert receipt.count("Your withdrawal was received on") == 1
-    assert ("1 × Wheat flour" in receipt, "cannot email" in receipt) == (True, True)
+    assert ("1 kg Wheat flour" in receipt, "cannot email" in receipt) == (True, True)
     sale = parse_page(await (await log_in_admin(shop)).get(f"/admin/orders/{order['id']}")).text
     for expected in ("The customer withdrew from the contract on", "gil@example.org", "Send them one now", "€3.20"):
         assert expected in sale

@@ -105,7 +105,7 @@ async def test_buyer_sees_a_shortage_and_how_the_money_comes_back(shop: RunningN
     (email,) = await take_emails(shop)
     assert "You will get €1.60 back. The money comes by bank transfer" in get_text(email)
     text = (await guest.page(find_path(email, "/order/"))).text
-    assert "1 kg instead of 2 Poor harvest." in text.partition("Order placed")[0]
+    assert "1 kg instead of 2 kg Poor harvest." in text.partition("Order placed")[0]
     await seller_action(shop, "refund", method="cash")
     (email,) = await take_emails(shop)
     assert "The money is paid back in person." in get_text(email)

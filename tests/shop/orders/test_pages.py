@@ -183,7 +183,7 @@ async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) ->
         return parse_page(await shop.request("POST", "/order/verify", data=form), status).text
 
     text = await check(data)
-    for expected in ("signed by The Mill", "Ordered by a guest via The Mill", "2 × ", "€3.20"):
+    for expected in ("signed by The Mill", "Ordered by a guest via The Mill", "2 kg Wheat flour", "€3.20"):
         assert expected in text
     for invalid in (b"", b"{}", data.replace(b"EUR", b"USD")):
         assert "not a valid order record" in await check(invalid, 400)

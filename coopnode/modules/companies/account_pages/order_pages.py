@@ -16,6 +16,7 @@ from coopnode.modules.companies.service import ORDERS_PATH
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.server.api.catalog import parse_int_param
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
@@ -92,7 +93,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         for draft in content.drafts:
             terms = SellerTerms(tx, context, draft.seller)
             seen_lines = draft.price_limit.seen_lines if draft.price_limit and draft.offer_id else ()
-            offered = {line["sku"]: line.get("title") for line in seen_lines}
+            offered = {line["sku"]: line for line in seen_lines if line.get("title")}
             current = None
             if purchase.status is PurchaseStatus.PENDING:
                 current = estimate_again(tx, catalog, access, draft, content.shipping_address or PostalAddress())
@@ -102,8 +103,11 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 "delivery_date": draft.delivery_date,
                 "current": current,
                 "lines": [
-                    (sku, offered.get(sku) or (terms.get_listing(sku) or {}).get("title", sku), quantity)
+                    spend.CompanyOrderLine(
+                        sku, product.get("title", sku), quantity, unit_label=describe_sale_unit(product)
+                    )
                     for sku, quantity in draft.items
+                    for product in [offered.get(sku) or terms.get_listing(sku) or {}]
                 ],
             }
 

@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 
 from coopnode.common.money import format_tax_rate
+from coopnode.common.unit_names import format_with_unit
 from coopnode.modules.goal_rooms import schemas
 from coopnode.modules.goal_rooms.rpc_schemas import WrittenTestimonial
 from coopnode.node.catalog.schemas import TestimonialSchema
@@ -128,7 +129,7 @@ def _format_plan_row(
 def print_offers(room: schemas.RoomResponse) -> None:
     """Print the offers with their lines and the state of their orders."""
     for offer in room.offers:
-        rows = [(line.quantity, line.title, line.total.text) for line in offer.lines]
+        rows = [(format_with_unit(line.quantity, line.unit_label), line.title, line.total.text) for line in offer.lines]
         rows += [("", "Shipping", offer.shipping.text)] if offer.shipping else []
         _print_table(
             f"Offer {offer.key[:KEY_LENGTH]} by {offer.author}",

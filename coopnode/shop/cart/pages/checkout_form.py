@@ -17,7 +17,8 @@ from msgspec.structs import asdict, replace
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, format_day
-from coopnode.common.money import format_money, format_number
+from coopnode.common.money import format_money
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.shop.cart.models import StorefrontReferral
@@ -341,7 +342,7 @@ def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInp
             if line.quantity >= quantities.get((part.member, line.sku), 0) or not line.unavailable_reason:
                 continue
             if line.quantity:
-                number = format_number(line.quantity)
+                number = format_with_unit(line.quantity, line.unit_label)
                 yield Message("Only {number} of '{title}' can be ordered now.", number=number, title=line.title)
             else:
                 yield Message("'{title}' is no longer available and will not be ordered.", title=line.title)

@@ -6,7 +6,7 @@ from itertools import zip_longest
 
 from coopnode.common.i18n import _
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
-from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.protocol.orders import amendments
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.models import OrderState
@@ -30,6 +30,7 @@ def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes =
             sku=after.quoted["sku"],
             title=get_line_title(amended, number),
             unit=get_measure_unit(after.quoted),
+            unit_label=describe_sale_unit(after.quoted),
             previous_quantity=before.quantity if before else 0,
             quantity=after.quantity,
             unit_price=UnitPriceSchema.from_line(after.quoted, order.currency),

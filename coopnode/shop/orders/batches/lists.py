@@ -7,11 +7,11 @@ import io
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from coopnode.common.money import format_amount, format_number
+from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.catalog.unit_prices import describe_sale_unit
+from coopnode.node.catalog.unit_prices import describe_sale_unit, format_sale_item
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
@@ -160,8 +160,7 @@ def _describe_goods(order: OrderState) -> Iterator[str]:
     for number, line in enumerate(order.lines):
         quantity = line.unfulfilled + min(line.in_transit, sum(contents.get(number, 0) for contents in packed))
         if quantity and is_physical(line.quoted):
-            unit = describe_sale_unit(line.quoted) or "×"
-            yield f"{format_number(quantity)} {unit} {line.quoted['title']}"
+            yield format_sale_item(line.quoted, quantity)
 
 
 def _get_route_position(stop: schemas.DeliveryStop) -> tuple[str, ...]:

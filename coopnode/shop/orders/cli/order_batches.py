@@ -10,6 +10,7 @@ import click
 from msgspec.structs import replace
 
 from coopnode.common.money import parse_quantity_input
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command
 from coopnode.node.cli.operations import add_operation
@@ -111,7 +112,7 @@ def show_pick_list(state: CliContext, /, **criteria: Any) -> None:
         return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
 
     rows = [
-        (f"{item.quantity} {item.unit_label}".rstrip(), item.sku, item.title, ", ".join(map(describe, item.orders)))
+        (format_with_unit(item.quantity, item.unit_label), item.sku, item.title, ", ".join(map(describe, item.orders)))
         for item in response.items
     ]
     output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")

@@ -6,7 +6,7 @@ from fractions import Fraction
 
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
-from coopnode.common.units import get_unit_symbol
+from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.schemas import UnitPriceSchema
 from coopnode.node.cli import output
 from coopnode.protocol.decimals import round_to_places
@@ -103,7 +103,8 @@ def print_amendment(amendment: AmendmentSchema) -> None:
     """Print what an amendment changes."""
     rows = [
         (
-            f"{line.title}: {line.previous_quantity} -> {line.quantity} at {_format_unit_price(line.unit_price)}",
+            f"{line.title}: {line.previous_quantity} -> {format_with_unit(line.quantity, line.unit_label)} "
+            f"at {_format_unit_price(line.unit_price)}",
             line.amount,
         )
         for line in amendment.lines
@@ -197,7 +198,7 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
 
 def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
     progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
-    quantity = f"{line.quantity} {get_unit_symbol(line.unit)}".rstrip()
+    quantity = format_with_unit(line.quantity, line.unit_label)
     return quantity, line.sku, line.title, _format_unit_price(line.unit_price), line.amount.text, *progress
 
 
