@@ -146,6 +146,8 @@ def match_reports(
 
     Credits first cancel the charges that the buyer has not reported. Otherwise a buyer could omit a charge, report its
     reversal, and be paid by the seller. So *accounts* must cover the months since the earliest discrepancy.
+
+    A buyer is never billed more than their own net report. Otherwise a seller could gain by omitting credits.
     """
     lines = []
     discrepancies = []
@@ -156,8 +158,10 @@ def match_reports(
         charged_minor = min(seller_report.charged_minor, buyer_report.charged_minor)
         credited_minor = min(seller_report.credited_minor, buyer_report.credited_minor)
         open_minor = unconfirmed[trade[1:]] + seller_report.charged_minor - charged_minor
-        unconfirmed[trade[1:]] = max(0, open_minor - credited_minor)
-        agreed = sales_reports.BilledAmounts(charged_minor, max(0, credited_minor - open_minor))
+        removed_minor = max(0, credited_minor - open_minor)
+        excess_minor = max(0, charged_minor - removed_minor - max(0, buyer_report.net_minor))
+        unconfirmed[trade[1:]] = max(0, open_minor - credited_minor) + excess_minor
+        agreed = sales_reports.BilledAmounts(charged_minor - excess_minor, removed_minor)
         if trade[0] < first or trade[2] == trade[3]:
             continue
         if agreed != sales_reports.NOT_BILLED:

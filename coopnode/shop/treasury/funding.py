@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from coopnode.protocol.treasury.journal import JournalEntryKind
-from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
+from coopnode.protocol.treasury.statements import MemberStatement, StatementLine, StatementRun
 
 StatementKey = tuple[bytes, str]
 """A member ID and a currency."""
@@ -136,12 +136,11 @@ def fund_statements(
             unpaid_claims[creditor][member_id] += debt_minor - share_minor
             if passed_minor < owed_minor:
                 awaited.setdefault(creditor, set()).update(debtor_ids)
-    unconfirmed = _sum_unconfirmed_credits(run.discrepancies)
     funded = {}
     for key, statement in run.statements.items():
         member_id, currency = key
         # Members can rewrite their reports after a payout, so any other claim could be for that same money again.
-        payout_minor = max(0, funds[key] - overdrawn[currency] - unconfirmed[key])
+        payout_minor = max(0, funds[key] - overdrawn[currency])
         debtor_ids = awaited.get(key) or overdrawn_by.get(currency, {member_id})
         deferred_minor = sum(deferred[key].values())
         uncovered_minor = unpassed[key] if key in awaited and statement.outstanding_minor + deferred_minor >= 0 else 0
@@ -179,16 +178,6 @@ def _defer_debts(debts: _Debts, claims: _Claims) -> _Debts:
             if debt_minor > claim_minor:
                 debts[debtor][creditor] = debt_minor - claim_minor
     return deferred
-
-
-def _sum_unconfirmed_credits(discrepancies: Iterable[StatementDiscrepancy]) -> Counter[StatementKey]:
-    """Return by seller the credits that only the buyer reports. A seller must not keep them by staying offline."""
-    amounts = Counter[StatementKey]()
-    for trade in discrepancies:
-        charged_minor = min(trade.seller_report.charged_minor, trade.buyer_report.charged_minor)
-        credited_minor = min(trade.buyer_report.credited_minor, charged_minor)
-        amounts[trade.seller, trade.currency] += max(0, credited_minor - trade.seller_report.credited_minor)
-    return amounts
 
 
 def _sum_debts(lines: Iterable[StatementLine]) -> _Debts:

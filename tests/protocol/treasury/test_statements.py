@@ -13,7 +13,7 @@ from coopnode.protocol.treasury import journal, sales_reports, statements
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
-from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun, match_reports
 from tests.protocol.builders import FAST_SETTINGS
 from tests.support.reconciliation import book_fees, book_trade
 
@@ -154,7 +154,24 @@ def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
         buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
     }
     run = book_trade(accounts, {}, 202612)
-    assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())
+    assert (run.lines, run.discrepancies) == ((), ())
+
+
+billed_amounts = st.builds(BilledAmounts, st.integers(0, 9), st.integers(0, 9))
+
+
+@FAST_SETTINGS
+@given(st.lists(st.tuples(billed_amounts, billed_amounts), min_size=1, max_size=4))
+def test_neither_side_is_billed_beyond_its_own_report(reports: list[tuple[BilledAmounts, BilledAmounts]]) -> None:
+    months = dict(enumerate(reports, 202601))
+    accounts = {
+        ANNA: {AccountKey(month, "EUR", BERT): AccountEntry(billed_sales=row[0]) for month, row in months.items()},
+        BERT: {AccountKey(month, "EUR", ANNA): AccountEntry(billed_purchases=row[1]) for month, row in months.items()},
+    }
+    lines, _ = match_reports(accounts, 202601)
+    for line in lines:
+        sold, bought = months[line.month]
+        assert min(0, sold.net_minor) <= line.billed.net_minor <= max(0, bought.net_minor)
 
 
 @pytest.mark.parametrize(("paid_minor", "expected"), [(-100, True), (100, False), (0, False)])
