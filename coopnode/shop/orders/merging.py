@@ -29,6 +29,8 @@ from coopnode.shop.orders import handlers, numbering, reservations, sending
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables import order_rows
 from coopnode.shop.payments.recording import load_sale
+from coopnode.shop.payments.status import is_joint_payment, iter_events
+from coopnode.shop.payments.views import list_transactions
 
 _REPLAYED_PREFIX = "replayed_message/"
 """Keys in `meta`, followed by a hex ID: another copy's messages whose position was taken, and that were dealt with."""
@@ -78,7 +80,7 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
         if get_party_member_id(theirs.buyer) != get_party_member_id(theirs.seller):
             return False  # The other member's copy decides, and they send it by themselves.
         numbering.advance_counters(tx, theirs)  # for a credit note that the replay may issue
-        _replay_events(mailbox, source.tx, thread_id, missing)
+        _replay_events(mailbox, source.tx, theirs, missing)
         _report_missing_documents(tx, mailbox.context, thread_id, theirs)
     if is_new:
         order_rows.copy_order_rows(tx, source.tx, thread_id)
@@ -144,15 +146,17 @@ def _are_automatic(sent: Sequence[DirectMessage]) -> bool:
 
 
 def _replay_events(
-    mailbox: MessageBox, source: Transaction, thread_id: bytes, missing: Sequence[DirectMessage]
+    mailbox: MessageBox, source: Transaction, theirs: OrderState, missing: Sequence[DirectMessage]
 ) -> None:
     """Sign the other copy's events again after ours, as far as the order still allows them."""
+    thread_id = theirs.history[0].message.thread_id
+    rebuilt_ids = _find_rebuilt_transactions(mailbox.tx, theirs)
     mailbox.paused_threads.add(thread_id)
     for message in missing:
         mailbox.tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
         order = reduce_thread(load_thread(mailbox.tx, thread_id))
         stored = source.messages.get(message.message_id)
-        if order is None or stored is None or not handlers.should_resend(message):
+        if order is None or stored is None or not handlers.should_resend(message) or message.message_id in rebuilt_ids:
             continue
         side = OrderSide.SELLER if message.author == order.seller else OrderSide.BUYER
         if message.body["event"] == OrderEventKind.INVOICE and not _is_allowed(order, side, message.body):
@@ -161,6 +165,21 @@ def _replay_events(
             reducer.validate_event(order, side, message.body)
             private = messages.decode_private_part(message, stored.private)
             sending.send_event(mailbox, order, side, message.body, private or None)
+
+
+def _find_rebuilt_transactions(tx: Transaction, theirs: OrderState) -> set[bytes]:
+    """Return the IDs of a joint payment's payments and refunds that either copy has recovered from the receipts."""
+    ours = reduce_thread(load_thread(tx, theirs.history[0].message.thread_id))
+    if ours is None or not is_joint_payment(theirs):
+        return set()
+    unmatched = list(list_transactions(ours))
+    message_ids = set()
+    events = iter_events(theirs, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    for transaction, event in zip(list_transactions(theirs), events, strict=True):
+        if transaction in unmatched:
+            unmatched.remove(transaction)
+            message_ids.add(event.message.message_id)
+    return message_ids
 
 
 def _is_allowed(order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:
