@@ -85,7 +85,7 @@ INVOICE_SETTING_NAMES = (
     "tax_free_exports",
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
-    "joint_payment.license": {"member": "bert", "limit": "100", "currency": "EUR", "advance_only": True},
+    "joint_payment.license": {"member": "bert", "limit": "100", "currency": "EUR", "pay_later": True},
     **{f"joint_payment.{name}": {"member": "bert"} for name in ("revoke", "accept", "stop")},
     **{f"joint_payment.{name}": {"reference": "RF18"} for name in ("show", "record", "refund", "apply_refund")},
     "joint_payment.list": {"query": "bert", "page": 1},

@@ -69,8 +69,9 @@ class CollectingHistory:
         ]
         action, fields, moved_minor = self.rng.choice(steps)
         seller, order = self.rng.choice(list(cart.orders.items()))
-        if action == "refund" and not self.coop.env.view_order(seller, order)["payment"]["is_collected"]:
-            moved_minor = -fields["amount_minor"]  # It exceeded the limit, so the seller handles its money.
+        transactions = self.coop.env.view_order(seller, order)["payment"]["transactions"]
+        if action == "refund" and not any(row["payment_id"].startswith("receipt:") for row in transactions):
+            moved_minor = -fields["amount_minor"]  # Nothing was collected, so the seller pays it.
         self.coop.env.send_event(seller, order, action, **fields)
         self.paid_minor += moved_minor
 

@@ -8,6 +8,10 @@ from coopnode.modules.joint_payments.licenses import CollectingLicense
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.treasury.journal import JournalEntry
 from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.billing_statements import load_statements
@@ -51,6 +55,15 @@ class CollectingBalances:
         highest_minor = sum(minor for minor in billed if minor > 0)
         return recent_minor + max(lowest_minor, min(open_minor, highest_minor))
 
+    def list_months_settled_early(self, order: OrderState) -> set[int]:
+        """Return the months in which an order's seller or collector has settled before the month was over."""
+        members = set(map(get_party_member_id, (order.seller, order.buyer)))
+        return {
+            entry.month
+            for entry in self._settlements
+            if entry.member_id in members and entry.currency == order.currency and to_month(entry.at_ms) <= entry.month
+        }
+
     def _get_open_minor(self, account: CollectingAccount, period: AccountingPeriod, billed_minor: int) -> int:
         """Return what a period's statements still owe the seller, plus what the collector has not reported."""
         run = self._load_statements(period)
@@ -72,8 +85,12 @@ class CollectingBalances:
         return funded.statement.outstanding_minor + unreported_minor
 
     @cached_property
+    def _settlements(self) -> list[JournalEntry]:
+        """The payments on statements, by month."""
+        entries = reports.load_journal(self._tx, self._context).valid_entries
+        return sorted((entry for entry in entries if entry.kind in SETTLEMENT_KINDS), key=lambda entry: entry.month)
+
+    @cached_property
     def _last_settled_months(self) -> dict[tuple[bytes | None, str], int]:
         """The latest statement on which anything was paid, by member ID and currency."""
-        entries = reports.load_journal(self._tx, self._context).valid_entries
-        settlements = sorted((entry for entry in entries if entry.kind in SETTLEMENT_KINDS), key=lambda row: row.month)
-        return {(entry.member_id, entry.currency): entry.month for entry in settlements}
+        return {(entry.member_id, entry.currency): entry.month for entry in self._settlements}

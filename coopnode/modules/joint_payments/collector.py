@@ -14,6 +14,7 @@ from typing import NamedTuple
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
 from coopnode.modules.joint_payments import NOBODY_COLLECTS, books, expiry, notifications
+from coopnode.modules.joint_payments.balances import CollectingBalances
 from coopnode.modules.joint_payments.receipts import (
     PaymentShare,
     find_oldest_funds,
@@ -27,6 +28,7 @@ from coopnode.modules.joint_payments.tables import CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread, load_thread
 from coopnode.node.state import suspect_threads
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import to_month
 from coopnode.protocol.errors import ProtocolError
@@ -88,7 +90,7 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
     """Index a joint payment, and take the next step that its orders and its money call for."""
     payment = reduce_thread(load_thread(tx, payment_id))
     assert payment is not None, "the caller has identified it by its first message"
-    covered = list_covered_orders(tx, payment_id)
+    covered = list_covered_orders(tx, mailbox.context, payment_id)
     notifications.notify_buyer(tx, mailbox.context, payment, {row.thread_id: row.order for row in covered})
     books.index_payment(tx, payment_id, payment, needs_follow_up=find_follow_up(payment, covered) is not None)
     if not mailbox.can_send or not all(mailbox.can_auto_reply_in(row.thread_id) for row in covered):
@@ -113,20 +115,20 @@ def advance_joint_payment(tx: Transaction, mailbox: MessageBox, payment_id: byte
             return
 
 
-def list_covered_orders(tx: Transaction, payment_id: bytes) -> list[CoveredOrder]:
+def list_covered_orders(tx: Transaction, context: NodeContext, payment_id: bytes) -> list[CoveredOrder]:
     """Return a joint payment's orders in the sequence in which they are paid, except those that were erased."""
     covered = []
     for row in tx.table(CollectingTable).list_by_payment(payment_id):
         thread = load_thread(tx, row.thread_id)
         if (order := reduce_thread(thread)) is not None:
-            share = _get_share(tx, thread, order) if order.currency in ("", row.currency) else PaymentShare()
+            share = _get_share(tx, context, thread, order) if order.currency in ("", row.currency) else PaymentShare()
             covered.append(CoveredOrder(row.thread_id, order, share))
     return covered
 
 
-def _get_share(tx: Transaction, thread: MessageThread, order: OrderState) -> PaymentShare:
+def _get_share(tx: Transaction, context: NodeContext, thread: MessageThread, order: OrderState) -> PaymentShare:
     if order.is_collected and order.number:
-        return _get_accepted_share(tx, thread, order)
+        return _get_accepted_share(tx, context, thread, order)
     if order.is_collected and order.status is OrderStatus.ORDERED:
         return PaymentShare(unpaid_minor=get_unpaid_minor(order))
     is_offered = any(method.get("collected") for method in (order.quote or {}).get("payment_methods", ()))
@@ -136,7 +138,9 @@ def _get_share(tx: Transaction, thread: MessageThread, order: OrderState) -> Pay
     return PaymentShare(unpaid_minor=0 if limit is None else max(0, limit.max_total_minor))
 
 
-def _get_accepted_share(tx: Transaction, thread: MessageThread, order: OrderState) -> PaymentShare:
+def _get_accepted_share(
+    tx: Transaction, context: NodeContext, thread: MessageThread, order: OrderState
+) -> PaymentShare:
     # A receipt that waits behind a missing message of the seller will count, so its money is not free.
     own_bodies = (message.body for message in thread.by_author[order.buyer])
     totals_minor = (body["total_minor"] for body in own_bodies if body["event"] == OrderEventKind.PAYMENT_RECEIPT)
@@ -148,11 +152,11 @@ def _get_accepted_share(tx: Transaction, thread: MessageThread, order: OrderStat
         unpaid_minor=max(0, unpaid_minor - waiting_minor),
         added_minor=max(0, order.collected_minor + unpaid_minor - (order.placement or {})["total_minor"]),
         takes_receipts=not thread.has_gaps,
-        advance_minor=_get_advance_minor(tx, order),
+        advance_minor=_get_advance_minor(tx, context, order),
     )
 
 
-def _get_advance_minor(tx: Transaction, order: OrderState) -> int:
+def _get_advance_minor(tx: Transaction, context: NodeContext, order: OrderState) -> int:
     """Return how much of an order's refunds the collector pays with their own money.
 
     Only what was collected for it in the same month secures a refund. Earlier statements are paid out whatever happens
@@ -161,11 +165,13 @@ def _get_advance_minor(tx: Transaction, order: OrderState) -> int:
     if not order.returned_minor or not status.is_through_other_site(order):
         return 0
     arrivals_ms = tx.messages.get_times_ms(order.history[0].message.thread_id)
+    settled_months = CollectingBalances(tx, context).list_months_settled_early(order)
     debts_minor = Counter[int]()
     for event, amount_minor, billed_ms in iter_debt_changes(order):
         # A seller can backdate a refund to a statement that is paid.
         arrived_ms = arrivals_ms[event.message.message_id] if event.kind is OrderEventKind.REFUND else 0
-        debts_minor[to_month(max(billed_ms, arrived_ms))] += amount_minor
+        month = to_month(max(billed_ms, arrived_ms))
+        debts_minor[month] += min(0, amount_minor) if month in settled_months else amount_minor
     return min(order.returned_minor, sum(-minor for minor in debts_minor.values() if minor < 0))
 
 
@@ -342,6 +348,7 @@ def _iter_order_events(payment: OrderState, covered: Sequence[CoveredOrder]) -> 
         yield order, _build_receipt(payment, order.receipt_minor + min(amount_minor, held_minor), paid_ms)
     is_funded = usable_minor >= sum(share.unpaid_placed_minor for share in shares)
     is_reported = payment.reported_paid_minor > payment.paid_minor
+    first_paid = next((row.order for row in covered if row.order.receipt_minor), None)
     for _, order, share in covered:
         is_waiting = order.is_collected and order.status is OrderStatus.ORDERED
         if is_waiting and is_funded and share.unpaid_minor and not status.has_confirmed_funds(order):
@@ -351,7 +358,7 @@ def _iter_order_events(payment: OrderState, covered: Sequence[CoveredOrder]) -> 
         if is_reported and share.unpaid_minor and not (order.receipt_minor or order.reported_paid_minor):
             # The order then expires later.
             yield order, {"event": OrderEventKind.REPORT_PAYMENT.value, "amount_minor": share.unpaid_minor}
-        if order.returned_minor and (refund := _find_unreported_refund(payment, order)):
+        if (order.returned_minor or order is first_paid) and (refund := _find_unreported_refund(payment, order)):
             yield order, _build_receipt(payment, order.receipt_minor, refund.paid_ms)
 
 

@@ -1,4 +1,4 @@
-"""End the orders of a joint payment that are never placed, so that the money paid for them becomes a refund."""
+"""End the orders of a joint payment that are never accepted, so that the money paid for them becomes a refund."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.sending import send_event
 from coopnode.shop.payments.joint import APPROVAL_DAYS
 
+_UNACCEPTED_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
+
 
 def cancel_next_expired(mailbox: MessageBox, payment_id: bytes, orders: Iterable[OrderState]) -> bool:
     """Cancel one of the orders and return True, or else set the payment's timer. Raises ProtocolError."""
-    unplaced = (order for order in orders if order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED))
-    order = min(unplaced, key=lambda order: _get_expiry_ms(mailbox.tx, order), default=None)
+    unaccepted = (order for order in orders if order.status in _UNACCEPTED_STATUSES)
+    order = min(unaccepted, key=lambda order: _get_expiry_ms(mailbox.tx, order), default=None)
     if order is None:
         return False
     if (expiry_ms := _get_expiry_ms(mailbox.tx, order)) > mailbox.context.env.now_ms():
@@ -38,4 +40,5 @@ def _get_expiry_ms(tx: Transaction, order: OrderState) -> int:
     quote = None if order.quote_id is None else tx.messages.get(order.quote_id)
     if quote is None or is_pickup_route(order):  # It waits for a seller rather than for the buyer.
         return unanswered_ms
-    return min(quote.at_ms, unanswered_ms) + APPROVAL_DAYS * DAY_MS
+    unapproved_ms = min(quote.at_ms, unanswered_ms) + APPROVAL_DAYS * DAY_MS
+    return max(unapproved_ms, unanswered_ms) if order.status is OrderStatus.ORDERED else unapproved_ms

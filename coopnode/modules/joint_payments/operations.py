@@ -47,7 +47,7 @@ def grant_license(tx: Transaction, context: NodeContext, request: schemas.GrantC
     currency = (request.currency or context.config.currency).upper()
     limit_minor = _parse_amount(request.limit, currency, MAX_PRICE_MINOR, "limit")
     licenses.set_license(
-        tx, context, collector, licenses.CollectingLicense(currency, limit_minor, request.advance_only)
+        tx, context, collector, licenses.CollectingLicense(currency, limit_minor, advance_only=not request.pay_later)
     )
     return PublishResult(get_publication_status(tx, context))
 
@@ -153,7 +153,7 @@ def apply_refund(tx: Transaction, context: NodeContext, request: schemas.ApplyJo
     payment_id = _find_payment(tx, request.reference)
     payment = recording.load_sale(tx, context, payment_id)
     orders.check_version(payment, request.expected_version)
-    covered = list_covered_orders(tx, payment_id)
+    covered = list_covered_orders(tx, context, payment_id)
     if not get_releasable_minor(payment, covered):
         raise InvalidInputError("This payment has no refund that its orders need.")
     advance_minor = sum(row.share.advance_minor for row in covered)
@@ -220,6 +220,7 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
     owed_minor = CollectingBalances(tx, context).get_owed_minor(account)
     if request.expected_minor not in (None, owed_minor):
         raise InvalidInputError("This balance has changed since you viewed it. Review it and try again.")
+    month = to_month(context.env.now_ms())
     rows = tx.table(CollectingTable).list_by_account(account)
     if request.repayment:
         event = OrderSide.BUYER, OrderEventKind.CONFIRM_REPAYMENT
@@ -227,8 +228,10 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
         limit_minor = sum(available.values())
     else:
         event = OrderSide.SELLER, OrderEventKind.CONFIRM_REMITTANCE
-        available = {row.thread_id: max(0, row.collected_minor - row.remitted_minor) for row in rows}
-        limit_minor = min(owed_minor, sum(available.values()))
+        # It goes on the orders that were paid this month, whose money then no longer secures a refund.
+        current = tx.table(CollectingTable).sum_by_order(account, month)
+        available = {row.thread_id: max(0, current.get(row.thread_id, 0)) for row in rows}
+        limit_minor = owed_minor
     if limit_minor <= 0:
         raise InvalidInputError(
             "This member owes you nothing in {currency} that can be paid directly.",
@@ -237,7 +240,7 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
     # It comes off this month's statement, so an earlier one would demand the same money again.
     sign = -1 if request.repayment else 1
-    current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(to_month(context.env.now_ms()), 0)
+    current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(month, 0)
     earlier_minor = sign * owed_minor - current_minor
     if earlier_minor > 0 and left_minor > current_minor:
         raise InvalidInputError(

@@ -119,7 +119,8 @@ def get_reserved_minor(payment: OrderState, advance_minor: int) -> int:
         elif event.kind in _SIGNS and event.body.get("currency", payment.currency) == payment.currency:
             amount_minor = _SIGNS[event.kind] * event.body["amount_minor"]
             held_minor += amount_minor
-            due_back_minor += min(0, amount_minor)
+            is_settled = event.kind is OrderEventKind.REFUND and held_minor == total_minor
+            due_back_minor = 0 if is_settled else due_back_minor + min(0, amount_minor)
         due_back_minor = max(0, due_back_minor, held_minor - total_minor)
     return max(due_back_minor, advance_minor - released_advance_minor)
 

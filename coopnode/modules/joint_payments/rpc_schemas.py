@@ -106,7 +106,7 @@ class GrantCollectingLicense(RpcRequest[PublishResult], tag="joint_payment.licen
     member: Annotated[str, Input("Member")]
     limit: Annotated[str, Input("Most that they may owe you", "amount")]
     currency: Annotated[str, Option("Default: your currency.", kind="currency"), Input("Currency", "currency")] = ""
-    advance_only: Annotated[bool, Option("Only if the buyer pays before you hand over the goods.")] = False
+    pay_later: Annotated[bool, Option("Also by invoice or in person, so that you may hand over unpaid goods.")] = False
 
 
 class RevokeCollectingLicense(RpcRequest[PublishResult], tag="joint_payment.revoke"):

@@ -113,6 +113,12 @@ class CollectingTable(FeatureTable):
         """Return all amounts, oldest first."""
         return self._select(CollectedAmountRow, "ORDER BY sent_ms, thread, id")
 
+    def sum_by_order(self, account: CollectingAccount, month: int) -> dict[bytes, int]:
+        """Return what each of an account's orders has added to one monthly statement."""
+        total = "CAST(sum(amount_minor) AS BIGINT)"
+        sql = f"SELECT thread, {total} FROM collected_amounts WHERE {_IN_ACCOUNT} AND month = ? GROUP BY thread"
+        return dict(self._execute(sql, (*account, month)).fetchall())
+
     def sum_by_month(self, account: CollectingAccount, since_ms: int) -> dict[int, int]:
         """Return what an account has added to each monthly statement."""
         total = "CAST(sum(amount_minor) AS BIGINT)"

@@ -65,7 +65,7 @@ def build_payment(tx: Transaction, context: NodeContext, payment_id: bytes) -> J
     """Return a joint payment with its orders. Raises NotFoundError."""
     payment = recording.load_sale(tx, context, payment_id)
     catalog = CatalogReader(tx, context)
-    covered = list_covered_orders(tx, payment_id)
+    covered = list_covered_orders(tx, context, payment_id)
     releasable_minor = get_releasable_minor(payment, covered)
     has_refund = payment.balance_due_minor < 0 or releasable_minor > 0
     price = partial(PriceSchema.from_minor, currency=payment.currency)

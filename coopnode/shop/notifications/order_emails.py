@@ -372,6 +372,9 @@ def _iter_joint_payment(order: OrderView) -> Iterator[EmailSection]:
     lines = list(_describe_payment(order, joint.payment))
     if joint.balance_due.minor < 0:
         lines = [_("Refund due: {price}", price=format_money(-joint.balance_due.minor, joint.balance_due.currency))]
+    if pending_minor := joint.pending_refund.minor:
+        price = format_money(pending_minor, joint.pending_refund.currency)
+        lines.append(_("A refund of {price} is not included yet. It counts once the shop approves it.", price=price))
     yield EmailSection(_("One payment to {name}", name=joint.member_name), lines)
 
 

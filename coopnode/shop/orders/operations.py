@@ -507,13 +507,23 @@ def _route_collected_money(
 ) -> Mapping[str, Any]:
     """Return the fields of a payment or refund on a collected order. Raises InvalidInputError.
 
-    Only with a `method` does an event say that the money has gone past the collector.
+    Money goes through the collector unless the event names another `method`, or refunds what was paid directly.
     """
-    if fields.keys() & {"method", "currency"} and fields.get("method") not in (VIA_COLLECTOR, VIA_JOINT_PAYMENT):
+    is_own_sale = not payment_status.is_through_other_site(order)
+    if kind is OrderEventKind.CONFIRM_PAYMENT and is_own_sale and fields.get("amount_minor", 0) >= 0:
+        raise InvalidInputError(
+            "This order is part of the joint payment {reference}. Record the money there.",
+            reference=get_payment_reference(order),
+        )
+    is_routed = fields.get("method") in (VIA_COLLECTOR, VIA_JOINT_PAYMENT)
+    is_paid_directly = kind is OrderEventKind.REFUND and not order.receipt_minor
+    if (is_paid_directly or fields.keys() & {"method", "currency"}) and not is_routed:
         return fields
-    if kind is OrderEventKind.REFUND and order.collected_minor:
+    if kind is OrderEventKind.REFUND:
         amount_minor = fields.get("amount_minor") or _get_default_amount(order, kind)
-        if not 0 < amount_minor <= order.collected_minor:
+        if amount_minor < 0:
+            raise InvalidInputError("A refund through the collecting shop cannot be taken back.")
+        if amount_minor > order.collected_minor:
             raise InvalidInputError(
                 "The collecting shop can refund up to {amount}. For money that you pay yourself, name its method.",
                 amount=format_money(order.collected_minor, order.currency),

@@ -315,13 +315,17 @@ def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState,
 def check_can_accept(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, Quantity]
 ) -> None:
-    """Raise InvalidInputError if accepting the order would exceed the stock, its day's capacity or its code's uses.
+    """Raise InvalidInputError if accepting the order would exceed the stock or another of the seller's limits.
 
     *quantities* gives the quantity to accept for each order line; {} accepts everything.
     """
     require_recovered(mailbox, thread_id)
     if repricing.has_catalog_prices(order):
         require_tax(mailbox.tx, mailbox.context, (line.quoted for line in order.lines))
+    if order.is_collected and not payment_methods.is_still_offered(mailbox.tx, mailbox.context, order):
+        raise InvalidInputError(
+            "Your license for the collecting shop no longer covers this order. Raise its limit, or reject the order."
+        )
     if offers.has_promised_date(mailbox.tx, order):
         return
     if not delivery_days.has_place(mailbox.tx, mailbox.context, thread_id, order, by_staff=True):

@@ -34,10 +34,18 @@ def get_due_ms(tx: Transaction, payment: OrderState) -> int | None:
     """Return the earliest due date of the orders that a joint payment has yet to pay, if they have one."""
     if payment.balance_due_minor <= 0:
         return None
+    return min(filter(None, map(status.get_due_ms, _load_collected_orders(tx, payment))), default=None)
+
+
+def get_pending_refund_minor(tx: Transaction, payment: OrderState) -> int:
+    """Return what a joint payment's orders no longer need, and their sellers have not refunded yet."""
+    orders = _load_collected_orders(tx, payment)
+    return sum(min(order.collected_minor, max(0, -status.get_balance_minor(order))) for order in orders)
+
+
+def _load_collected_orders(tx: Transaction, payment: OrderState) -> list[OrderState]:
     orders = (reduce_thread(load_thread(tx, bytes.fromhex(line.quoted["sku"]))) for line in payment.lines)
-    return min(
-        filter(None, (status.get_due_ms(order) for order in orders if order and order.is_collected)), default=None
-    )
+    return [order for order in orders if order and order.is_collected]
 
 
 @Hook

@@ -129,6 +129,7 @@ class JointPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     paid: Annotated[PriceSchema, describe_field("Less refunds.")]
     reported_paid: Annotated[PriceSchema, describe_field("According to the buyer, less refunds.")]
     balance_due: Annotated[PriceSchema, describe_field("Negative if a refund is due.")]
+    pending_refund: Annotated[PriceSchema, describe_field("Credited to the balance once the sellers approve it.")]
     payment: OrderPaymentSchema
 
 

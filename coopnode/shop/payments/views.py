@@ -73,6 +73,7 @@ def build_joint_payment_view(
             max(0, payment.reported_paid_minor - payment.refunded_minor), payment.currency
         ),
         balance_due=PriceSchema.from_minor(payment.balance_due_minor, payment.currency),
+        pending_refund=PriceSchema.from_minor(joint.get_pending_refund_minor(tx, payment), payment.currency),
         payment=replace(view, due_ms=due_ms, status=status.mark_overdue(view.status, due_ms, now_ms)),
     )
 

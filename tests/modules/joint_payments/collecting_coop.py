@@ -49,7 +49,7 @@ class CollectingCoop(TradingYear):
             self.run(name, AddListing, sku="PAN", listing=pan, quantity_milli=10**8)
         self.run("bert", AddPaymentMethod, method={"kind": "transfer", "iban": COOP_IBAN})
         for name in SELLERS:
-            self.run(name, schemas.GrantCollectingLicense, member="bert", limit="100")
+            self.run(name, schemas.GrantCollectingLicense, member="bert", limit="100", pay_later=True)
             self.run("bert", schemas.StartCollecting, member=name)
 
     def get_offer(self, **quantities: int) -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -14,18 +15,22 @@ from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.runtime.backups import other_copy
+from coopnode.node.runtime.rpc_schemas import MergeOtherCopy
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import reduce_order
+from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import list_checkout_orders
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders import handlers, loading
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
-from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData
+from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData, SubmitOrderAction
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -61,7 +66,7 @@ def test_cart_covers_only_sellers_with_a_license_consent_and_room(coop: Collecti
     coop.run("bert", AddPaymentMethod, method={"kind": "pickup"})
     assert [method.kind for method in coop.get_offer(anna=1, bert=1).methods] == ["transfer", "pickup"]
     assert len(coop.get_offer(anna=1, cara=1).methods) == 1, "the buyer never meets bert"
-    coop.run("anna", schemas.GrantCollectingLicense, member="bert", limit="100", advance_only=True)
+    coop.run("anna", schemas.GrantCollectingLicense, member="bert", limit="100")
     assert len(coop.get_offer(anna=1, bert=1).methods) == 1
     coop.run("bert", schemas.StopCollecting, member="cara")
     coop.run("anna", schemas.RevokeCollectingLicense, member="bert")
@@ -311,7 +316,7 @@ def test_guest_is_kept_until_their_refund_is_paid(coop: CollectingCoop) -> None:
     coop.env.post.run_maintenance()
     assert "Gil" in coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    set_time(coop.env, "2029-02-05T09:00Z")
+    set_time(coop.env, "2029-08-05T09:00Z")
     coop.env.post.run_maintenance()
     assert not coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["customer"]
 
@@ -431,7 +436,7 @@ def test_order_is_refunded_only_once(coop: CollectingCoop, first: dict[str, str]
 def test_money_that_has_reached_one_seller_pays_another_only_with_consent(coop: CollectingCoop, passed_on: str) -> None:
     cart = coop.check_out(anna=1, bert=1)
     coop.import_transfer(cart, 1_190)
-    coop.env.send_event("bert", cart.orders["bert"], "confirm_payment", amount_minor=1, method="cash")  # never expires
+    coop.import_transfer(cart, 1)  # so that bert's order does not expire
     if passed_on == "directly":
         coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
     if "backdated" in passed_on:
@@ -569,14 +574,27 @@ def test_refund_of_takings_that_never_arrived_is_due_only_once_they_are_paid_in(
 def test_seller_who_refunds_without_reporting_it_is_not_paid(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
-    publish_all_accounts(coop.env.post)
-    coop.cancel_and_refund("anna", cart)
-    coop.env.net.offline.add("anna")
-    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
-    publish_all_accounts(coop.env.post)
-    coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
-    with pytest.raises(InvalidInputError, match="still awaits"):
-        coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")
+    for _ in range(2):
+        coop.run(
+            "anna",
+            SubmitOrderAction,
+            order=cart.orders["anna"],
+            action="refund",
+            data={"amount_minor": 2_380},
+            keep_price=True,
+        )
+    coop.cancel_and_refund("anna", cart, lines=[[0, 1]])
+    build_entry = sales_reports.build_account_entry
+
+    def omit_credits(sold: list[RecognizedSale], bought: list[RecognizedSale]) -> sales_reports.AccountEntry:
+        return build_entry([sale for sale in sold if sale.statement_minor >= 0], bought)
+
+    with patch.object(sales_reports, "build_account_entry", omit_credits):
+        publish_all_accounts(coop.env.post)
+        result = coop.run("bert", GetStatement, period="2027-12")
+    (statement,) = result["statements"]
+    assert result["discrepancies"]
+    assert statement["collected_for_others"]["minor"] == 1_190
 
 
 def test_set_off_does_not_free_the_limit_of_a_collector_who_has_paid_nothing(coop: CollectingCoop) -> None:
@@ -768,3 +786,105 @@ async def test_refund_that_is_due_does_not_hold_up_the_rest_of_the_order(coop: C
         admin = await log_in_admin(node)
         text = parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
     assert text.index("Refund due") < text.index("More actions") < text.index("Fulfill items")
+
+
+def test_paid_order_that_is_never_accepted_becomes_a_refund(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=6, bert=1)
+    coop.env.net.offline.add("anna")
+    coop.import_transfer(cart, 8_330)
+    for time, balance_minor in (("08:00", 0), ("10:00", -7_140)):
+        set_time(coop.env, f"2027-12-31T{time}Z")
+        coop.env.post.run_maintenance("bert")
+        assert coop.get_balance(cart) == balance_minor
+    set_time(coop.env, "2028-12-31T09:00Z")
+    coop.env.post.run_maintenance("bert")
+    assert [view.status for view in coop.view_as_buyer(cart.token)] == ["canceled", "accepted"]
+
+
+def test_accepting_by_hand_keeps_the_limit(coop: CollectingCoop) -> None:
+    anna = coop.env.net["anna"].context
+    anna.config = replace(anna.config, auto_accept_orders=False)
+    carts = [coop.check_out(anna=5, bert=1) for _ in range(2)]
+    for cart in carts:
+        coop.run("bert", schemas.RecordJointPayment, reference=cart.reference)
+    coop.env.send_event("anna", carts[0].orders["anna"], "accept")
+    with pytest.raises(InvalidInputError, match="Raise its limit"):
+        coop.env.send_event("anna", carts[1].orders["anna"], "accept")
+    coop.run("anna", schemas.GrantCollectingLicense, member="bert", limit="119")
+    coop.env.send_event("anna", carts[1].orders["anna"], "accept")
+    assert coop.get_debt("anna") == 11_900
+
+
+def test_refund_after_an_early_settlement_is_an_advance(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.settle("2027-12")
+    coop.cancel_and_refund("anna", cart)
+    with pytest.raises(InvalidInputError, match=r"no longer hold €11\.90"):
+        coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+
+
+def test_remittance_goes_on_the_order_that_was_paid_this_month(coop: CollectingCoop) -> None:
+    late, prompt = (coop.check_out(anna=1, bert=1) for _ in range(2))
+    report_cash(coop, late.orders["anna"], 1)  # so that it does not expire
+    coop.import_transfer(prompt, 2_380)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.run("bert", schemas.RecordJointPayment, reference=late.reference, amount="11.89")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.89")
+    coop.env.send_event("anna", late.orders["anna"], "refund", amount_minor=1_189)
+    (warning,) = coop.run("bert", schemas.GetJointPayment, reference=late.reference)["advances"]
+    assert "no longer hold €11.89" in warning
+
+
+def test_restored_collector_knows_that_an_overpayment_was_refunded(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    back_up(coop.env, "bert")
+    coop.run("bert", schemas.RecordJointPayment, reference=cart.reference, amount="30")
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    restore(coop.env, "bert")
+    assert coop.get_balance(cart) == 0
+
+
+def test_collectors_own_order_takes_no_payment_of_its_own(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    with pytest.raises(InvalidInputError, match="Record the money there"):
+        coop.env.send_event("bert", cart.orders["bert"], "confirm_payment", amount_minor=2_380, method="cash")
+
+
+def test_refund_goes_the_way_of_a_direct_payment_and_is_final_through_the_collector(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    report_cash(coop, cart.orders["anna"], 1_190)
+    coop.import_transfer(cart, 1_190)
+    for name, method in (("anna", "cash"), ("cara", "collector")):
+        view = coop.env.send_event(name, cart.orders[name], "refund", amount_minor=100)
+        assert view["payment"]["transactions"][-1]["method"] == method
+    with pytest.raises(InvalidInputError, match="cannot be taken back"):
+        coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=-100)
+
+
+def test_buyer_sees_a_refund_that_awaits_its_sellers_approval(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_000)
+    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
+    joint = coop.view_as_buyer(cart.token)[0].joint_payment
+    assert (joint.balance_due.minor, joint.pending_refund.minor) == (570, 1_190)
+    coop.env.send_event("anna", cart.orders["anna"], "refund")
+    joint = coop.view_as_buyer(cart.token)[0].joint_payment
+    assert (joint.balance_due.minor, joint.pending_refund.minor) == (-620, 0)
+
+
+@pytest.mark.on_file
+def test_merging_the_lost_copy_counts_no_rebuilt_payment_twice(coop: CollectingCoop) -> None:
+    refunded, short = (coop.check_out(anna=1, cara=1) for _ in range(2))
+    back_up(coop.env, "bert")
+    coop.run("bert", schemas.RecordJointPayment, reference=refunded.reference)
+    coop.cancel_and_refund("anna", refunded)
+    coop.run("bert", schemas.RefundJointPayment, reference=refunded.reference)
+    coop.run("bert", schemas.RecordJointPayment, reference=short.reference, amount="11.90")
+    coop.env.net.back_up("bert", "lost")
+    coop.env.net.start("bert")
+    restore(coop.env, "bert")
+    assert list(map(coop.get_balance, (refunded, short))) == [0, 1_190]
+    merged = other_copy.merge_offline(coop.env.net["bert"].context, MergeOtherCopy(str(coop.env.net.path / "lost")))
+    assert merged.orders
+    assert list(map(coop.get_balance, (refunded, short))) == [0, 1_190]

@@ -311,7 +311,7 @@ def test_joint_payment_is_collected_on_the_delivery_until_that_is_canceled(post:
     net.run_operation("hub", rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
     net.run_operation("hub", rpc(SetShippingMethod), name="van", **SHIPPING_TERMS)
     net.run_operation("hub", rpc(AddPaymentMethod), method={"kind": "door"})
-    net.run_operation("anna", rpc(GrantCollectingLicense), member="hub", limit="100")
+    net.run_operation("anna", rpc(GrantCollectingLicense), member="hub", limit="100", pay_later=True)
     net.run_operation("hub", rpc(StartCollecting), member="anna")
     stops = ((hub, 0), (net["anna"].member_id, 0))
     draft = partial(SellerOrderDraft, payment_method="joint:door")
