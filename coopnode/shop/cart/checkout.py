@@ -226,6 +226,10 @@ def check_out(
         if is_guest and draft.seller != context.member_id:
             request_fields["emails_buyer"] = is_emailed
             request_fields["email_by_seller"] = not context.config.smtp_server
+        # IDs that follow from the token make a checkout that is sent again after a restore the same orders.
+        subject = draft.thread_subject or _derive_thread_subject(access_token, draft.seller, counts[draft.seller])
+        if not draft.thread_subject:
+            _refuse_revoked_token(tx, make_thread_id(ORDER_MESSAGE_KIND, context.member_id, draft.seller, subject))
         buyer_automation.request_quote(
             mailbox,
             draft.seller,
@@ -237,9 +241,7 @@ def check_out(
             price_limit=draft.price_limit,
             payment_method=draft.payment_method,
             note=draft.note,
-            # IDs that follow from the token make a checkout that is sent again after a restore the same orders.
-            thread_subject=draft.thread_subject
-            or _derive_thread_subject(access_token, draft.seller, counts[draft.seller]),
+            thread_subject=subject,
             company_seed=company_seed,
         )
     if is_emailed:
@@ -249,6 +251,13 @@ def check_out(
             tx, context, checkout_id, email, is_verified=email.lower() == verified_email
         )
     return True
+
+
+def _refuse_revoked_token(tx: Transaction, thread_id: bytes) -> None:
+    """Keep a link that was erased or replaced from getting its order back by checking out again."""
+    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    if row is not None and (row.cart_id is not None or tx.table(OrderTable).is_guest_access_revoked(thread_id)):
+        raise NodeError("This order link is no longer valid. Start a new order.", status=409)
 
 
 @Hook
