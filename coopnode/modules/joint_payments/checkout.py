@@ -11,14 +11,15 @@ import msgspec
 
 from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
-from coopnode.modules.joint_payments.tables import CollectingAccount
+from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_NAME_BYTES
+from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.bodies import JointPaymentTerms
-from coopnode.protocol.orders.events import PaymentKind, ShippingKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, PaymentKind, ShippingKind
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema
 from coopnode.shop.invoices import signed_accounts
@@ -94,8 +95,14 @@ def start_joint_payment(
     method = next((method for method in offer.methods if chosen == {JOINT_PREFIX + method.name}), None)
     if method is None or not all(offer.covers(part.seller.hex(), part.currency) for part in parts):
         return None
+    # Like the orders' IDs, it follows from the token. But a guest can use that again once their data is erased.
+    subject = hashlib.sha256(b"joint payment" + checkout_id).digest()[:16]
+    payment_id = make_thread_id(ORDER_MESSAGE_KIND, context.member_id, context.member_id, subject)
+    earlier = {(row.seller, row.currency) for row in tx.table(CollectingTable).list_by_payment(payment_id)}
+    if not earlier <= {(part.seller, part.currency) for part in parts}:
+        return None
     terms = JointPaymentTerms(
-        subject=hashlib.sha256(b"joint payment" + checkout_id).digest()[:16],
+        subject=subject,
         currency=offer.total.currency,
         in_advance=method.kind in PREPAID_KINDS,
         method=method.name,

@@ -221,6 +221,10 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
     if request.expected_minor not in (None, owed_minor):
         raise InvalidInputError("This balance has changed since you viewed it. Review it and try again.")
     month = to_month(context.env.now_ms())
+    # It comes off this month's statement, so an earlier one would demand the same money again.
+    sign = -1 if request.repayment else 1
+    current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(month, 0)
+    earlier_minor = sign * owed_minor - current_minor
     rows = tx.table(CollectingTable).list_by_account(account)
     if request.repayment:
         event = OrderSide.BUYER, OrderEventKind.CONFIRM_REPAYMENT
@@ -228,20 +232,17 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
         limit_minor = sum(available.values())
     else:
         event = OrderSide.SELLER, OrderEventKind.CONFIRM_REMITTANCE
-        # It goes on the orders that were paid this month, whose money then no longer secures a refund.
-        current = tx.table(CollectingTable).sum_by_order(account, month)
-        available = {row.thread_id: max(0, current.get(row.thread_id, 0)) for row in rows}
-        limit_minor = owed_minor
+        # It goes on the orders that were paid this month, even if they were refunded while it was on its way.
+        unremitted = tx.table(CollectingTable).sum_unremitted(account, month)
+        available = {row.thread_id: max(0, unremitted.get(row.thread_id, 0)) for row in rows}
+        current_minor = sum(available.values())
+        limit_minor = current_minor + max(0, earlier_minor)
     if limit_minor <= 0:
         raise InvalidInputError(
             "This member owes you nothing in {currency} that can be paid directly.",
             currency=truncate_input(account.currency),
         )
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
-    # It comes off this month's statement, so an earlier one would demand the same money again.
-    sign = -1 if request.repayment else 1
-    current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(month, 0)
-    earlier_minor = sign * owed_minor - current_minor
     if earlier_minor > 0 and left_minor > current_minor:
         raise InvalidInputError(
             "{amount} is on an earlier statement, and must be paid through the co-op. If you have received it, pay it "

@@ -65,8 +65,9 @@ def return_collected(order: OrderState, amount_minor: int) -> OrderState:
 
 def apply_remittance(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `confirm_remittance` event. Raises ProtocolError (limit_exceeded)."""
-    if order.remitted_minor + body["amount_minor"] > order.collected_minor:
-        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "remittances cannot exceed what was collected")
+    # Refunds do not lower the bound, because the money may have been on its way by then.
+    if order.remitted_minor + body["amount_minor"] > order.receipt_minor:
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "remittances cannot exceed the receipts")
     return replace(order, remitted_minor=order.remitted_minor + body["amount_minor"])
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
-from coopnode.protocol.orders.collecting import is_via_collector, return_collected
+from coopnode.protocol.orders.collecting import get_acknowledged_minor, is_via_collector, return_collected
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import OrderPayment, OrderState
 
@@ -46,7 +46,10 @@ def apply_payment_report(order: OrderState, body: EventBody, _: bytes) -> OrderS
 def apply_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     """Apply a `confirm_payment` event. Raises ProtocolError (out_of_range, limit_exceeded)."""
     order, amount_minor = _add_payment(order, body, 1)
-    return _check_sums(replace(order, paid_minor=order.paid_minor + amount_minor))
+    order = _check_sums(replace(order, paid_minor=order.paid_minor + amount_minor))
+    if order.is_collected and order.paid_minor < get_acknowledged_minor(order):
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "a payment to the collector cannot be taken back")
+    return order
 
 
 def apply_refund(order: OrderState, body: EventBody, _: bytes) -> OrderState:

@@ -479,7 +479,7 @@ def new_order() -> Order:
     zero = dict.fromkeys(("reported", "paid", "refunded"), 0)
     return {
         **dict.fromkeys(("is_guest", "is_joint", "is_licensed"), False),
-        **dict.fromkeys(("receipt", "returned", "highest_total", "remitted"), 0),
+        **dict.fromkeys(("receipt", "returned", "highest_total", "acknowledged", "remitted"), 0),
         "status": "new",
         "quote": None,
         "lines": [],
@@ -830,6 +830,8 @@ def add_transaction(order: Order, name: str, body: dict[str, Any]) -> None:
     currency = body.get("currency")
     if currency in (None, order["quote"]["currency"]):
         add_payment(order, name, body)
+        if body.get("payment_id", "").startswith("receipt:"):
+            order["acknowledged"] += body["amount_minor"] if name == "paid" else -body["amount_minor"]
         return
     change = body["amount_minor"] if name == "paid" else -body["amount_minor"]
     order["foreign"][currency] = order["foreign"].get(currency, 0) + change
@@ -838,6 +840,7 @@ def add_transaction(order: Order, name: str, body: dict[str, Any]) -> None:
 
 def do_confirm_payment(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_transaction(order, "paid", body)
+    require(not is_collected(order) or order["paid"] >= order["acknowledged"], "limit_exceeded")
 
 
 def do_refund(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -869,7 +872,7 @@ def do_payment_receipt(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 def do_confirm_remittance(order: Order, body: dict[str, Any], _: bytes) -> None:
     order["remitted"] += body["amount_minor"]
-    require(order["remitted"] <= collected(order), "limit_exceeded")
+    require(order["remitted"] <= order["receipt"], "limit_exceeded")
 
 
 def do_confirm_repayment(order: Order, body: dict[str, Any], _: bytes) -> None:

@@ -140,6 +140,8 @@ def list_collecting_cases() -> list[tuple[str, str, OrderThread, str]]:
         ("refund of uncollected francs", "none was collected", refund(paid_twice, 1, currency="CHF"), "limit_exceeded"),
         ("refund twice", "in cash first", refund(paid.from_seller("refund", amount_minor=TOTAL), 1), "limit_exceeded"),
         ("remitted and repaid", "each signs what they got", repay(remit(paid, TOTAL), 950), "ok"),
+        ("remittance after a refund", "it was on its way", remit(refund(reduced, 950), TOTAL), "ok"),
+        ("receipt denied", "by a reversal", paid.from_seller("confirm_payment", amount_minor=-1), "limit_exceeded"),
         ("remittance too high", "by a cent", remit(paid, TOTAL + 1), "limit_exceeded"),
         ("repayment too high", "nothing was remitted", repay(paid, 1), "limit_exceeded"),
     ]

@@ -64,7 +64,9 @@ class CollectingCoop(TradingYear):
 
     def check_out(self, method: str = "transfer", shipping: str = "pick-up", /, **quantities: int) -> JointCart:
         """Order pans on bert's site. *shipping* is the method for his own."""
-        token = f"token {next(self._numbers)}"
+        return self.check_out_with(f"token {next(self._numbers)}", method, shipping, quantities)
+
+    def check_out_with(self, token: str, method: str, shipping: str, quantities: dict[str, int]) -> JointCart:
         drafts = [
             checkout.SellerOrderDraft(
                 self.env.net[name].member_id,

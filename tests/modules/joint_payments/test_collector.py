@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
@@ -31,6 +31,7 @@ from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders import handlers, loading
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData, SubmitOrderAction
+from coopnode.shop.orders.tables.order_rows import move_checkout
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -888,3 +889,42 @@ def test_merging_the_lost_copy_counts_no_rebuilt_payment_twice(coop: CollectingC
     merged = other_copy.merge_offline(coop.env.net["bert"].context, MergeOtherCopy(str(coop.env.net.path / "lost")))
     assert merged.orders
     assert list(map(coop.get_balance, (refunded, short))) == [0, 1_190]
+
+
+@pytest.mark.parametrize(
+    ("sellers", "message"), [(("bert", "cara"), "cannot be paid together"), (("anna", "bert"), "no longer valid")]
+)
+def test_erased_link_cannot_reopen_its_payment(coop: CollectingCoop, sellers: tuple[str, ...], message: str) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    erase(coop, cart)
+    with pytest.raises(NodeError, match=message):
+        coop.check_out_with(cart.token, "transfer", "pick-up", dict.fromkeys(sellers, 1))
+    assert coop.get_balance(cart) == 0
+
+
+def test_replaced_link_cannot_get_its_orders_back(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    old_id, new_id = map(checkout.hash_access_token, (cart.token, "new token"))
+    coop.env.post.execute("bert", lambda tx, _context: move_checkout(tx, old_id, new_id))
+    with pytest.raises(NodeError, match="no longer valid"):
+        coop.check_out_with(cart.token, "transfer", "pick-up", {"anna": 1, "bert": 1})
+    assert len(coop.view_as_buyer("new token")) == 2
+
+
+def test_remittance_that_crosses_a_refund_is_owed_back(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.cancel_and_refund("anna", cart)
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    assert coop.get_debt("anna") == -1_190
+    assert coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["advances"]
+    with pytest.raises(InvalidInputError, match="owes you nothing"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="0.01")
+
+
+def test_seller_cannot_reverse_what_the_collector_has_received(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    with pytest.raises(InvalidInputError, match="cannot be taken back"):
+        report_cash(coop, cart.orders["anna"], -1_190)
