@@ -16,6 +16,7 @@ from coopnode.common.money import format_money
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.unit_prices import get_measure_unit
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import destinations
@@ -603,6 +604,16 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
     _validate_fields(fields, required | optional)
     if side is OrderSide.BUYER:
         offers.check_buyer_event(order, {**fields, "event": kind.value})
+        if kind is OrderEventKind.CANCEL:
+            _check_whole_units(order, dict(fields.get("lines", ())))
+
+
+def _check_whole_units(order: OrderState, quantities: Mapping[int, int | str]) -> None:
+    """Raise InvalidInputError for a fraction of goods that are counted, and were ordered in whole units."""
+    for number, line in enumerate(order.lines):
+        is_measured = get_measure_unit(line.quoted) or "weight_tolerance_bp" in line.quoted
+        if not is_measured and not line.unfulfilled % 1 and decode_decimal(quantities.get(number, 0)) % 1:
+            raise InvalidInputError("'{title}' is sold in whole units.", title=line.quoted["title"])
 
 
 def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.FieldValidator]) -> None:

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from decimal import Decimal
-from itertools import zip_longest
+from itertools import takewhile, zip_longest
 from typing import cast
 
 from coopnode.common.errors import InvalidInputError
@@ -24,7 +24,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
 from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
-from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
+from coopnode.protocol.orders.models import OrderEvent, OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, compute_total, is_deposit, is_tax_included, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -38,6 +38,17 @@ from coopnode.shop.taxes.held_orders import require_tax
 Quantities = Mapping[str, Quantity]
 """The quantity to supply, by SKU."""
 _CANCELING_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
+
+
+@dataclass(frozen=True, slots=True)
+class _RemovedGoods:
+    """Who has taken what out of an order."""
+
+    by_seller: Quantities
+    by_buyer: Quantities
+    """Since the latest amendment."""
+    has_new_cancellation: bool
+    """Whether the buyer has canceled unshipped goods since the seller's latest event."""
 
 
 class _AmendmentTerms(SellerTerms):
@@ -110,28 +121,26 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
         if code and code.amount_minor and any(quantity > before.get(sku, 0) for sku, quantity in quantities.items()):
             draft = _restore_amount(code, draft)
     # The buyer cannot choose the final weight, so it never costs them a quantity price or free shipping.
-    return _reprice(mailbox, draft, before, can_raise=not is_reweighed) if reprice else draft
+    return _reprice(mailbox, draft, before, get_quantities(draft), can_raise=not is_reweighed) if reprice else draft
 
 
 def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventBody | None:
-    """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer."""
-    if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not _has_new_cancellation(order):
+    """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer.
+
+    Goods that the seller has taken out still count toward quantity prices, free shipping and a code's minimum.
+    """
+    keeps_goods = any(line.supplied > line.returning + line.returned for line in order.lines)
+    if not keeps_goods or not has_catalog_prices(order) or not _list_new_cancellations(order):
         return None
-    before = get_quantities(order)
-    state = OrderState(order.buyer, order.seller)
-    canceled: list[tuple[str, Quantity]] = []
-    for event in order.history:
-        previous = state
-        state = reducer.apply_message(state, event.message)
-        if event.reason is not None or event.is_proposal:
-            continue
-        if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
-            canceled.clear()  # the prices already reflect these
-        elif event.kind in _CANCELING_EVENTS and event.side is OrderSide.BUYER:
-            rest = get_quantities(state)
-            canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
-    draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
-    if code := _find_unearned_code(mailbox, draft):
+    removed = _find_removed_goods(order)
+    if not removed.has_new_cancellation:
+        return None
+    counted = sum_by_sku([*get_quantities(order).items(), *removed.by_seller.items()])
+    before = sum_by_sku([*counted.items(), *removed.by_buyer.items()])
+    draft = _reprice(mailbox, order, before, counted, can_raise=True)
+    if removed.by_seller:  # Missing goods cost no freight.
+        draft = _reprice(mailbox, draft, counted, get_quantities(order), can_raise=False)
+    if code := _find_unearned_code(mailbox, draft, removed.by_seller):
         draft = drafts.remove_discounts(draft, code)
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
@@ -144,12 +153,12 @@ def reprice_after_shortfall(mailbox: MessageBox, before: OrderState, order: Orde
     """Return the amendment for goods that the seller has just canceled or not accepted, if the rest ships for less."""
     if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not order.total.shipping:
         return None
-    ordered = sum_by_sku((line.quoted["sku"], line.ordered) for line in before.lines if not is_deposit(line.quoted))
-    quantities = get_quantities(before) if before.number else ordered
+    quantities = get_quantities(before) if before.number else _get_ordered_quantities(before)
     if quantities == get_quantities(order):
         return None
     with suppress(ProtocolError):  # the seller can still change the order by hand
-        if (body := drafts.build_event(order, _reprice(mailbox, order, quantities, can_raise=False))) is not None:
+        draft = _reprice(mailbox, order, quantities, get_quantities(order), can_raise=False)
+        if (body := drafts.build_event(order, draft)) is not None:
             reducer.validate_event(order, OrderSide.SELLER, body)
         return body
     return None
@@ -177,7 +186,7 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     quantities = get_quantities(order)
     messages = []
-    if code := _find_unearned_code(mailbox, order):
+    if code := _find_unearned_code(mailbox, order, {}):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
@@ -197,13 +206,16 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     return messages
 
 
-def _find_unearned_code(mailbox: MessageBox, order: OrderState) -> str:
-    """Return the order's discount code if its goods have fallen below that code's minimum, or else ""."""
+def _find_unearned_code(mailbox: MessageBox, order: OrderState, missing: Quantities) -> str:
+    """Return the order's discount code if its goods and the *missing* ones are below its minimum, or else ""."""
     terms = codes.find_order_terms(mailbox.tx, order)
     if terms is None:
         return ""
     seller = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
-    goods_minor = codes.sum_toward_minimum(seller, ((line.quoted, line.quantity) for line in order.total.lines))
+    goods = {line.quoted["sku"]: line.quoted for line in order.lines if not is_deposit(line.quoted)}
+    items = [(line.quoted, line.supplied) for line in order.lines]
+    items += [(goods[sku], quantity) for sku, quantity in missing.items()]
+    goods_minor = codes.sum_toward_minimum(seller, items)
     return terms.code if goods_minor < terms.minimum_minor else ""
 
 
@@ -265,13 +277,40 @@ def _restore_amount(terms: codes.CodeTerms, draft: OrderState) -> OrderState:
     )
 
 
-def _has_new_cancellation(order: OrderState) -> bool:
-    for event in reversed(order.history):
+def _list_new_cancellations(order: OrderState) -> list[OrderEvent]:
+    """Return the buyer's cancellations and withdrawals since the seller's latest event."""
+    latest = takewhile(lambda event: event.side is not OrderSide.SELLER, reversed(order.history))
+    return [event for event in latest if event.kind in _CANCELING_EVENTS and event.reason is None]
+
+
+def _find_removed_goods(order: OrderState) -> _RemovedGoods:
+    by_seller: list[tuple[str, Quantity]] = []
+    by_buyer: list[tuple[str, Quantity]] = []
+    new_cancellations = _list_new_cancellations(order)
+    has_new_cancellation = False
+    state = OrderState(order.buyer, order.seller)
+    for event in order.history:
+        previous = state
+        state = reducer.apply_message(state, event.message)
+        if event.reason is not None or event.is_proposal:
+            continue
+        before = _get_ordered_quantities(previous) if event.kind is OrderEventKind.ACCEPT else get_quantities(previous)
+        rest = get_quantities(state)
+        changes = [(sku, quantity - rest.get(sku, 0)) for sku, quantity in before.items()]
         if event.side is OrderSide.SELLER:
-            break
-        if event.kind in _CANCELING_EVENTS and event.reason is None:
-            return True
-    return False
+            by_seller += changes
+        elif event.kind in _CANCELING_EVENTS:
+            by_buyer += changes
+            # A withdrawal from shipped goods is a return, and cancels nothing.
+            has_new_cancellation |= event in new_cancellations and before != rest
+        if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
+            by_buyer.clear()  # the prices already reflect these
+    missing = {sku: quantity for sku, quantity in sum_by_sku(by_seller).items() if quantity > 0}
+    return _RemovedGoods(missing, sum_by_sku(by_buyer), has_new_cancellation)
+
+
+def _get_ordered_quantities(order: OrderState) -> dict[str, Quantity]:
+    return sum_by_sku((line.quoted["sku"], line.ordered) for line in order.lines if not is_deposit(line.quoted))
 
 
 def _is_within_tolerance(order: OrderState, number: int, quantity: Quantity) -> bool:
@@ -295,9 +334,10 @@ def _keep_discount_amounts(order: OrderState, draft: OrderState) -> OrderState:
     return drafts.set_prices(draft, prices)
 
 
-def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_raise: bool) -> OrderState:
-    """Return the draft with the prices and the shipping fee that differ between its quantities and *before*."""
-    after = get_quantities(draft)
+def _reprice(
+    mailbox: MessageBox, draft: OrderState, before: Quantities, after: Quantities, *, can_raise: bool
+) -> OrderState:
+    """Return the draft with the prices and the shipping fee that differ between two sets of quantities."""
     old_quote, new_quote = (_quote(mailbox, draft, quantities) for quantities in (before, after))
     if new_quote.currency != draft.currency:
         return draft
@@ -309,7 +349,9 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
         sku = line.quoted["sku"]
         old = old_lines.get(sku, {})
         new = new_lines.get(sku)
-        if new is None or is_deposit(line.quoted) or old.get("unit_price_minor") == new["unit_price_minor"]:
+        if new is None or is_deposit(line.quoted) or not line.supplied:
+            continue
+        if old.get("unit_price_minor") == new["unit_price_minor"]:
             continue
         new = convert_line(new, tax_included=is_tax_included(line.quoted))  # a contract's tier can have another basis
         has_same_base = new.get("base_quantity", 1) == line.quoted.get("base_quantity", 1)
