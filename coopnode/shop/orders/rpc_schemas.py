@@ -260,6 +260,8 @@ class OrderView(Struct, kw_only=True):
     """The UNCL 5305 category if the order is wholly or partly tax-free."""
     vat_id: str
     total: PriceSchema | None
+    expected_total: PriceSchema | None = None
+    """What a guest agreed to at checkout, until the seller answers."""
     net: PriceSchema | None
     tax_rates: list[TaxRateTotal]
     taxes: tuple[TaxSchema, ...]

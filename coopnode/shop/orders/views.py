@@ -110,6 +110,10 @@ def build_order_view(
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
     collector_id = limit.collector_id if limit else loading.get_carrier_id(order)
     method = order.shipping_method
+    if side is OrderSide.SELLER and order.status is transitions.QUOTED and "rfq" in request and order.quote:
+        # The seller has named the shipping in their quote, so show the total that the buyer compares.
+        method = order.quote["shipping_methods"][0]
+        total = compute_quote_total(order.quote, 0)
     pending = order.pending_amendment
     delivery_date, delivery_hours = get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
@@ -155,6 +159,7 @@ def build_order_view(
         tax_exemption=order.exemption_category,
         vat_id=loading.get_buyer_vat_id(mailbox.tx, order),
         total=build_optional_price(total.total_minor, currency),
+        expected_total=_build_expected_total(mailbox.tx, thread_id, order) if side is OrderSide.BUYER else None,
         net=build_optional_price(total.net_minor, currency),
         taxes=build_taxes(total, currency),
         tax_rates=_build_tax_rates(total, currency),
@@ -187,6 +192,15 @@ def build_order_view(
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
         ],
     )
+
+
+def _build_expected_total(tx: Transaction, thread_id: bytes, order: OrderState) -> PriceSchema | None:
+    if order.status is not transitions.REQUESTED or not is_guest_party(order.buyer):
+        return None
+    limit = tx.table(OrderTable).get_price_limit(thread_id)
+    if limit is None or limit.max_total_minor <= 0:
+        return None
+    return build_optional_price(limit.max_total_minor, limit.currency)
 
 
 def _build_joint_payment(

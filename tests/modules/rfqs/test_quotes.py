@@ -200,3 +200,13 @@ def test_quotes_are_shown_before_missing_answers(env: CompanyEnvironment) -> Non
     rfq = send(env)
     quote(env, "cleo", {"item": 1, "sku": "", "unit_price": "1.70", "tax_rate": "7"}, currency="EUR")
     assert [answer.member_name for answer in view(env, rfq).ranked_answers] == ["cleo", "anna"]
+
+
+def test_seller_sees_the_total_that_the_buyer_compares(env: CompanyEnvironment) -> None:
+    rfq = send(env)
+    quote(env, "anna", FLOUR_LINE, shipping_fee="3")
+    answer = view(env, rfq).answers[0]
+    assert answer.quote is not None
+    sale = env.shop.view_order("anna", answer.order)
+    assert sale["shipping_method"]["fee"]["minor"] > 0
+    assert sale["total"]["minor"] == answer.quote.total.minor
