@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
 from pathlib import Path
 
 from playwright.async_api import Page, expect
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from tests.browser.login import log_in_seller
-from tests.browser.page_checks import check_page
+from tests.browser.page_checks import PHONE, check_page
 from tests.shop.orders.amending import stock_shop
-from tests.support.order_environment import ADDRESS, create_environment
+from tests.support.order_environment import ADDRESS, FLOUR, create_environment
+from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 
 TOKEN = "t" * 28
@@ -74,3 +77,35 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         await page.locator("#documents summary").click()
         await expect(page.get_by_role("rowheader", name="INV-27-00004")).to_be_visible()
     market.net.close()
+
+
+async def test_guest_cancels_an_item_while_another_seller_is_offline(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    stock_shop(market)
+    market.net.run_operation("bert", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=9_000)
+    drafts = [
+        SellerOrderDraft(market.net["bert"].member_id, (("flour", 3),), PriceLimit(750, "EUR", "pick-up")),
+        SellerOrderDraft(
+            market.net["anna"].member_id, (("CHEESE", Decimal("0.5")),), PriceLimit(1_245, "EUR", "pick-up")
+        ),
+    ]
+    customer = {"name": "Clara Muster", "email": "clara@example.org"}
+    market.net.run_operation(
+        "bert", checkout.check_out, access_token=TOKEN, drafts=drafts, customer=customer, destination={}
+    )
+    async with serve_member(market.net, "bert") as shop:
+        await page.set_viewport_size(PHONE)
+        await page.goto(f"{shop.url}/order/{TOKEN}")
+        waiting = page.locator("section.order", has_text="Cheese")
+        await expect(waiting).to_contain_text("0.5 kg Cheese")
+        await expect(waiting).to_contain_text("Ready for pickup")
+        heading = await waiting.locator("h2").bounding_box()
+        assert heading is not None
+        assert heading["width"] > heading["height"], "the shop's name stays on one line"
+
+        accepted = page.locator("section.order", has_not_text="Cheese")
+        await accepted.locator("summary", has_text="Cancel order").click()
+        await accepted.locator("[name=quantity0]").fill("1")
+        await check_page(page, "order-partial-cancellation")
+        await accepted.get_by_role("button", name="Cancel order").click()
+        await expect(accepted.locator(".sum")).to_contain_text("€5.00")

@@ -34,7 +34,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.messaging.messages import get_party_member_id, make_thread_id
 from coopnode.protocol.orders.bodies import JointPaymentTerms
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import blocklist, email_consent, retention
@@ -48,13 +48,15 @@ from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens,
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
+from coopnode.shop.orders.amendments.repricing import has_catalog_prices
 from coopnode.shop.orders.automatic_texts import ERASURE_REQUEST
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.descriptions import RECEIPT_EVENTS
 from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import OrderView
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.methods import list_announced_methods
 from coopnode.shop.payments.schemas import JointPaymentSchema
@@ -127,6 +129,10 @@ class CheckoutOrderView(OrderView, kw_only=True):
 
     max_total: PriceSchema | None
     """The price limit, while it applies."""
+    can_cancel_items: bool
+    """Whether the buyer can cancel a part. An offer, a group buy share and an unaccepted order end only as a whole."""
+    is_pickup: bool
+    """Whether the buyer has chosen pickup, even if the seller has not answered yet."""
     is_waiting_for_stops: bool
     """Whether this is a pickup route (delivery from several sellers) that is ordered once all of them respond."""
     has_limit_lapsed: bool
@@ -342,6 +348,10 @@ def build_checkout_views(
                 max_total=None
                 if limit is None
                 else order_views.build_optional_price(limit.max_total_minor, limit.currency),
+                can_cancel_items=order.status is OrderStatus.ACCEPTED
+                and has_catalog_prices(order)
+                and "offer" not in (order.quote or {}),
+                is_pickup=_is_pickup(order, limit),
                 changed_goods=buyer_automation.list_changed_goods(order, limit),
                 has_new_legal_texts=(order.quote or {}).get("legal") != (order.request or {}).get("legal"),
                 is_waiting_for_stops=is_waiting_for_stops and not has_lapsed,
@@ -349,6 +359,12 @@ def build_checkout_views(
             )
         )
     return views
+
+
+def _is_pickup(order: OrderState, limit: PriceLimitRow | None) -> bool:
+    if order.shipping_method is not None:
+        return order.shipping_method["kind"] == ShippingKind.PICKUP
+    return limit is not None and limit.shipping_method == PICKUP_METHOD_NAME and limit.collector_id is None
 
 
 def get_joint_payment(orders: Sequence[OrderView]) -> JointPaymentSchema | None:
@@ -457,6 +473,10 @@ def submit_buyer_event(
     order_operations.send_order_event(
         mailbox, row.thread_id, OrderSide.BUYER, kind, fields, detach_text=row.side == GUEST_SIDE
     )
+    if row.side == GUEST_SIDE and kind in RECEIPT_EVENTS:
+        history = order_operations.load_order(tx, row.thread_id).history
+        event = next(event for event in reversed(history) if event.side is OrderSide.BUYER and event.kind is kind)
+        order_notifications.queue_guest_receipt(tx, context, event.message, RECEIPT_EVENTS[kind])
 
 
 def check_turn(order: OrderState) -> None:

@@ -109,6 +109,8 @@ def build_update(
             is_said_by_title = event.kind is OrderEventKind.COMMENT or title != summary
             description = "" if is_said_by_title else view.description
             quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
+            if view.side == order.side == OrderSide.BUYER:  # A receipt leaves out the guest's own text.
+                quote = ""
             sections.append(
                 EmailSection(lines=[description, *_describe_details(order, event, notice.event_kind)], quote=quote)
             )
@@ -294,7 +296,10 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
         # The title of an unknown product is its SKU, which is the buyer's text.
         known_items = (item for item in order.requested_items if item.title != item.sku)
         items = [EmailRow(_format_item(item.quantity, item.unit_label, item.title)) for item in known_items]
-        return EmailSection(heading, lines, quote, items)
+        totals = []
+        if total := order.expected_total:
+            totals.append(EmailRow(_("Expected total"), format_money(total.minor, total.currency), is_total=True))
+        return EmailSection(heading, lines, quote, items, totals)
     totals = list(_iter_totals(order, order.total.minor))
     return EmailSection(heading, lines, quote, list(_iter_items(order)), totals)
 

@@ -109,6 +109,10 @@ def _build_guest_email(
         rows = tx.table(OrderTable).list_by_cart(checkout_id)
         purpose = EmailPurpose.ORDER
         sender = notice.sender
+    elif kind in order_descriptions.RECEIPT_EVENTS.values():
+        rows = [order_row]
+        purpose = EmailPurpose.ORDER_RECEIPT
+        sender = notice.sender
     elif kind in _JOINT_EVENTS:
         rows = [order_row]
         purpose = EmailPurpose.ORDER_UPDATE

@@ -36,6 +36,8 @@ JOINT_PAYMENT_EVENT = "joint_payment"
 """Pseudo event for money that a joint payment has received, or its reversal. Its ID is the transaction's position."""
 JOINT_REFUND_EVENT = "joint_refund"
 """Like `JOINT_PAYMENT_EVENT`, for a refund."""
+RECEIPT_EVENTS = {OrderEventKind.CANCEL: "cancel_receipt", OrderEventKind.REQUEST_RETURN: "return_receipt"}
+"""Pseudo events that confirm a guest's own event to them."""
 _ = i18n._
 ngettext = i18n.ngettext
 GOODS_STAY_ORDERED = Message(
@@ -85,6 +87,12 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
         },
         OrderSide.BUYER: {
             EXPIRY_EVENT: Message("{name} canceled {order} because it has expired.", name=name, order=order),
+            RECEIPT_EVENTS[OrderEventKind.CANCEL]: Message(
+                "You canceled items in {order} at {name}.", name=name, order=order
+            ),
+            RECEIPT_EVENTS[OrderEventKind.REQUEST_RETURN]: Message(
+                "You requested a return for {order} at {name}.", name=name, order=order
+            ),
             OrderEventKind.QUOTE: Message("{name} sent a quote for you to review.", name=name),
             OrderEventKind.REJECT: Message("{name} could not accept {order}.", name=name, order=order),
             OrderEventKind.ACCEPT: Message("{name} has accepted {order}.", name=name, order=order),

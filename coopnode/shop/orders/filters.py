@@ -25,7 +25,7 @@ from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.addresses import format_address_line, format_locality
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
 from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, get_status_label
-from coopnode.shop.orders.rpc_schemas import OrderLineView, OrderView
+from coopnode.shop.orders.rpc_schemas import OrderEventView, OrderLineView, OrderView
 from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
@@ -97,7 +97,6 @@ def explain_status(order: CheckoutOrderView) -> str:
         return describe_lapsed_limit(order.member_name).translate()
     if order.is_waiting_for_stops:
         return _("This order will be placed automatically once all other sellers have confirmed.")
-    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"
     texts = {
         "requested": _("The shop is confirming price and availability. This takes a moment."),
         "awaiting_approval": _("The order has changed since you saw it. Review and confirm it."),
@@ -114,7 +113,7 @@ def explain_status(order: CheckoutOrderView) -> str:
         **dict.fromkeys(("canceled", "expired"), _("Nothing will be shipped and there is nothing to pay.")),
     }
     status = order.status if order.status == "requested" else order.display_status
-    return texts.get(status) or _describe_next_step(order, is_pickup=is_pickup)
+    return texts.get(status) or _describe_next_step(order)
 
 
 def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = None) -> bool:
@@ -124,7 +123,7 @@ def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = Non
     return all(order.lines[number].fulfillment for number, _quantity in shipment.lines)
 
 
-def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
+def _describe_next_step(order: CheckoutOrderView) -> str:
     """Describe what happens next with an accepted order."""
     if order.collector == order.member:
         return _("{name} will deliver it to you.", name=order.member_name)
@@ -134,7 +133,7 @@ def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
         return _("Your items will be collected from all sellers and delivered together.")
     if is_unshipped(order):
         return _("The seller will post your link or further details on this page.")
-    if is_pickup:
+    if order.is_pickup:
         return _("Your order is being prepared. This page will show when it is ready for pickup.")
     return _("Your order is being prepared for shipping.")
 
@@ -142,7 +141,7 @@ def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
 def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     """Return the steps that an order has reached, in their order, and then those that remain."""
     times_ms = {event.action: event.sent_at_ms for event in order.history if event.rejection_reason is None}
-    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup" and not order.collector
+    is_pickup = order.is_pickup and not order.collector
     is_finished = order.status in ("received", "completed") or order.display_status == "received"
     first_shipment_ms = next((event.sent_at_ms for event in order.history if event.action == "shipment"), None)
     shipped_label = _("Ready for pickup") if is_pickup else _("Shipped")
@@ -169,14 +168,24 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     return reached + [step for step in steps if step.at_ms is None and not is_finished]
 
 
+def list_conversation(order: CheckoutOrderView) -> list[OrderEventView]:
+    """Return the messages about an order, without the reasons for a hold that is over."""
+    outdated = () if order.status == "ordered" else automatic_texts.HOLD_MESSAGES
+    hidden = {automatic_texts.translate_text(text) for text in outdated}
+    events = (event for event in order.history if event.side == "buyer" or event.text not in hidden)
+    return [event for event in events if event.text or event.action == "payment_reminder"]
+
+
 # Payment
 
 
 def sum_order_totals(orders: Iterable[OrderView]) -> list[PriceSchema]:
-    """Return the total of the binding orders in each currency."""
+    """Return the total of the binding orders in each currency, including those that await their seller."""
     totals = Counter[str]()
     for order in orders:
-        if order.total and order.status not in ("requested", "quoted", "rejected", "canceled"):
+        if order.expected_total:
+            totals[order.expected_total.currency] += order.expected_total.minor
+        elif order.total and order.status not in ("requested", "quoted", "rejected", "canceled"):
             totals[order.currency] += order.total.minor
     return [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
 
@@ -242,6 +251,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "is_unshipped": is_unshipped,
     "order_totals": sum_order_totals,
     "shortage": find_shortage,
+    "conversation": list_conversation,
     "milestones": list_milestones,
     "availability_note": format_unavailable_reason,
     "status_explanation": explain_status,

@@ -130,13 +130,20 @@ def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: 
 
 def queue_guest_expiry(tx: Transaction, context: NodeContext, cancellation: DirectMessage) -> None:
     """Tell a guest that this site has ended their order."""
-    thread_id = cancellation.thread_id
-    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    _queue_own_event(tx, context, cancellation, EXPIRY_EVENT, "")
+
+
+def queue_guest_receipt(tx: Transaction, context: NodeContext, message: DirectMessage, kind: str) -> None:
+    """Confirm a guest's own event to them. *kind* is a value of `RECEIPT_EVENTS`."""
+    _queue_own_event(tx, context, message, kind, email_quotas.identify_client(context))
+
+
+def _queue_own_event(tx: Transaction, context: NodeContext, message: DirectMessage, kind: str, sender: str) -> None:
+    row = tx.table(OrderTable).get(message.thread_id, GUEST_SIDE)
     has_email = row is not None and tx.table(EmailSubscriptionTable).is_active(row.cart_id)
     channels = get_notification_channels(tx, context, is_guest=True, has_email=has_email)
-    event_id = cancellation.message_id.hex()
     tx.table(NotificationTable).add(
-        thread_id, GUEST_SIDE, EXPIRY_EVENT, context.env.now_ms(), channels, event_id=event_id
+        message.thread_id, GUEST_SIDE, kind, context.env.now_ms(), channels, sender, event_id=message.message_id.hex()
     )
 
 

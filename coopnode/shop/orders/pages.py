@@ -326,17 +326,26 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
             text[:500] if kind is OrderEventKind.CANCEL else text
         )
     if kind is OrderEventKind.REQUEST_RETURN:
-        rows = [
-            (int(field.removeprefix("quantity")), parse_quantity_input(quantity))
-            for field, quantity in form.items()
-            if re.fullmatch("quantity[0-9]{1,4}", field) and quantity.strip()
-        ]
-        data["lines"] = [[line, encode_decimal(quantity)] for line, quantity in rows if quantity]
+        data["lines"] = _parse_lines(form)
         if not data["lines"] or not text:
             raise InvalidInputError("Enter the quantity to return and a reason.")
+    if kind is OrderEventKind.CANCEL and (lines := _parse_lines(form)) is not None:
+        if not lines:  # Zeros must not cancel the whole order.
+            raise InvalidInputError("Enter the quantity to cancel.")
+        data["lines"] = lines
     if kind is OrderEventKind.RECEIVE and form.get("shipment"):
         data["shipment"] = _parse_int(form["shipment"])
     return kind, data
+
+
+def _parse_lines(form: Mapping[str, str]) -> list[list[int | str]] | None:
+    """Return an event's `lines` from a form's quantity fields, or None if all are empty."""
+    rows = [
+        (int(field.removeprefix("quantity")), parse_quantity_input(quantity))
+        for field, quantity in form.items()
+        if re.fullmatch("quantity[0-9]{1,4}", field) and quantity.strip()
+    ]
+    return [[line, encode_decimal(quantity)] for line, quantity in rows if quantity] if rows else None
 
 
 def _parse_int(text: str) -> int:

@@ -303,7 +303,6 @@ async def test_page_for_several_shops_starts_with_a_summary(shop: RunningNode) -
     page = await guest.page(await guest.buy(*((member, sku, 1) for member, sku in skus.items())))
     references = {str(order_id)[:8].upper() for order_id in page.attribute_values("section", "id") if order_id}
     assert len(references) > 1
-    assert "You originally agreed to" in page.text, "an offline shop's order has a price too"
-    summary = set(page.text[: page.text.index("Total so far")].split())
+    summary = set(page.text[: page.text.index("Expected total")].split())
     numbers = {word for word in summary if word.endswith("-00001")}  # An accepted order goes by its number.
     assert len(numbers | (references & summary)) == len(references)

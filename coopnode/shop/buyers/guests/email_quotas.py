@@ -36,6 +36,8 @@ class EmailPurpose(StrEnum):
 
     ORDER = "order"
     ORDER_UPDATE = "order_update"
+    ORDER_RECEIPT = "order_receipt"
+    """Confirms a guest's cancellation or return request. Anyone can cause these, unlike a seller's updates."""
     PAYMENT = "payment"
     """Payment details for an order that was placed on another member's site."""
     BILLING = "billing"
@@ -58,6 +60,7 @@ class EmailQuota(NamedTuple):
 
 QUOTAS = {
     EmailPurpose.ORDER: EmailQuota(Quota(32, 8), Quota(4_000, 200)),  # what guests and accounts can check out together
+    EmailPurpose.ORDER_RECEIPT: EmailQuota(Quota(32, 8), Quota(2_000, 100)),
     # The sender of these three is a member: the seller, or the site through which all of a shop's orders may come.
     # Updates wait for their confirmation, so the orders that strangers can place in a day do not use these up.
     EmailPurpose.ORDER_UPDATE: EmailQuota(Quota(600, 150), Quota(40_000, 10_000)),
