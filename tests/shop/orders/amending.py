@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
 from typing import Any
 
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.support.order_environment import OrderEnvironment
+from tests.support.order_environment import ADDRESS, OrderEnvironment, run
 from tests.support.rpc import rpc
 
 LISTINGS: dict[str, dict[str, Any]] = {
@@ -32,3 +34,15 @@ def stock_shop(env: OrderEnvironment) -> None:
 def amend(shop: OrderEnvironment, order: str, *quantities: tuple[str, int | str], **changes: Any) -> Any:
     rows = [list(row) for row in quantities]
     return shop.post.execute("anna", rpc(AmendOrder), order=order, changes={"quantities": rows, **changes})
+
+
+def pick_up(shop: OrderEnvironment, *items: tuple[str, int | str]) -> str:
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    return shop.buy(*items, price_limit=limit, customer={"name": "Clara Muster", "billing_address": ADDRESS})
+
+
+def add_code(env: OrderEnvironment, **terms: Any) -> bytes:
+    """Create the code SPRING, and return its key as the specification derives it."""
+    run(env, SetDiscountCode, code=" spring", **terms)
+    salt = b"coopnode discount code" + env.net["anna"].member_id
+    return hashlib.scrypt(b"SPRING", salt=salt, n=16_384, r=8, p=1, dklen=32)

@@ -16,8 +16,8 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from tests.shop.orders.amending import LISTINGS, amend, stock_shop
-from tests.support.order_environment import ADDRESS, OrderEnvironment, create_environment
+from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
+from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
 
@@ -28,11 +28,6 @@ def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
     stock_shop(env)
     yield env
     env.net.close()
-
-
-def pick_up(shop: OrderEnvironment, *items: tuple[str, int | str]) -> str:
-    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
-    return shop.buy(*items, price_limit=limit, customer={"name": "Clara Muster", "billing_address": ADDRESS})
 
 
 def answer(shop: OrderEnvironment, order: str, action: str = "accept_amendment") -> Any:

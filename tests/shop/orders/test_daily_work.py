@@ -31,7 +31,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.cart.checkout import SellerOrderDraft, build_checkout_views, check_out
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
-from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscount, SetDiscountCode
+from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscount
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
@@ -47,6 +47,7 @@ from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, SetShippingMethod
 from tests.shop.imports.importing_shop import ImportingShop
+from tests.shop.orders.amending import add_code
 from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment, run
 
 
@@ -55,13 +56,6 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     environment = create_environment(tmp_path)
     yield environment
     environment.net.close()
-
-
-def add_code(env: OrderEnvironment, **terms: Any) -> bytes:
-    """Create the code SPRING, and return its key as the specification derives it."""
-    run(env, SetDiscountCode, code=" spring", **terms)
-    salt = b"coopnode discount code" + env.net["anna"].member_id
-    return hashlib.scrypt(b"SPRING", salt=salt, n=16_384, r=8, p=1, dklen=32)
 
 
 def enter(env: OrderEnvironment, quantity: int = 2, **fields: Any) -> Any:

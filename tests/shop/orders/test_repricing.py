@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,12 +13,16 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.sending import send_event
-from tests.shop.orders.amending import amend
-from tests.shop.orders.test_amendments import pick_up, shop
-from tests.shop.orders.test_daily_work import add_code
-from tests.support.order_environment import OrderEnvironment
+from tests.shop.orders.amending import add_code, amend, pick_up, stock_shop
+from tests.support.order_environment import OrderEnvironment, create_environment
 
-__all__ = ["shop"]
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    env = create_environment(tmp_path)
+    stock_shop(env)
+    yield env
+    env.net.close()
 
 
 def withdraw(shop: OrderEnvironment, order: str, **fields: Any) -> None:
