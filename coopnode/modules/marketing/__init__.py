@@ -19,6 +19,6 @@ MODULE = Module(
     public_api=["campaigns.endpoints"],
     collections=["promotion"],
     hooks={"campaigns.hooks": ["find_campaign_keys"]},
-    panels=["home_page", "coop_page_end", "footer_links"],
-    entry_panels=["discount_code_links", "treasury"],
+    panels=["home_page", "coop_page_end", "footer_links", "proposal"],
+    entry_panels=["discount_code_links", "treasury", "proposal"],
 )

@@ -28,10 +28,9 @@ _Day = Annotated[str, Meta(pattern=r"\A[0-9]{4}-[0-9]{2}-[0-9]{2}\Z")]
 _DECODING_ERRORS = (ValueError, RecursionError, msgspec.DecodeError)
 _CODE_LETTERS = "BCDFGHJKMNPRSTXZ"
 """One for each hex digit. Without vowels and digits, they spell no word or year."""
-_DECISION_LINE = re.compile(
-    r"(?P<verb>Show|Stop showing) \[this promotion\]"
-    r"\((?P<path>(/campaigns/|/admin/advertisements#)[0-9a-f]{32})\) on every site\."
-)
+_DECISION_LINE = re.compile(r"(?P<verb>Show|Stop showing) the promotion (?P<id>[0-9a-f]{32}) on every site\.")
+_UNQUOTABLE = re.compile(r"[`\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+"""What could end a code span or a line, or reorder it."""
 
 
 class PromotionImage(Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
@@ -132,22 +131,56 @@ def get_code(campaign: SharedPromotion[CampaignContent]) -> str:
 
 
 class PromotionDecision(NamedTuple):
-    """What a proposal decides about the promotion that voters can see at `path`."""
+    """What the first line of a proposal asks for. It approves nothing without `is_stated_in`."""
 
-    path: str
+    promotion_id: str
     is_shown: bool
 
 
-def format_decision(path: str, details: str, *, is_shown: bool) -> str:
-    """Return the text of a proposal for a `PromotionDecision`."""
-    verb = "Show" if is_shown else "Stop showing"
-    return f"{verb} [this promotion]({path}) on every site.\n\n{details}"
+def format_approval(promotion: SharedPromotion[PromotionContent]) -> str:
+    """Return the only proposal text that approves a promotion. It quotes all of it, so none can be kept from voters."""
+    content = promotion.content
+    fields = {"Title": content.title, "From": content.first_day, "Until": content.last_day}
+    if isinstance(content, CampaignContent):
+        fields |= {"Code prefix": content.code_prefix, "Text": content.text}
+    if isinstance(content, AdvertisementContent):
+        fields |= {"Sponsor": content.sponsor, "Contribution": content.contribution.hex(), "Link": content.url}
+    if content.image:
+        fields["Image"] = content.image.digest.hex()
+    lines = [_quote(label, value) for label, value in fields.items() if value]
+    return "\n".join([f"Show the promotion {promotion.id} on every site.", "", *lines])
+
+
+def format_stop(promotion: SharedPromotion[PromotionContent]) -> str:
+    """Return the text of a proposal that takes a promotion's approval away."""
+    return f"Stop showing the promotion {promotion.id} on every site.\n\n{_quote('Title', promotion.content.title)}"
+
+
+def is_stated_in(promotion: SharedPromotion[PromotionContent], text: str) -> bool:
+    """Return whether a proposal's text is the one that approves a promotion."""
+    return text.replace("\r\n", "\n") == format_approval(promotion)
+
+
+def is_approved(promotion: SharedPromotion[PromotionContent], passed_texts: Iterable[str]) -> bool:
+    """Return whether a promotion is approved, given the texts of the passed motions, oldest first."""
+    is_shown = False
+    for text in passed_texts:
+        if parse_decision(text) == PromotionDecision(promotion.id, is_shown=False):
+            is_shown = False
+        elif is_stated_in(promotion, text):
+            is_shown = True
+    return is_shown
 
 
 def parse_decision(text: str) -> PromotionDecision | None:
-    """Return what a proposal's text decides, or None if it is not about a promotion."""
+    """Return what a proposal's text asks for, or None if it is not about a promotion."""
     match = _DECISION_LINE.fullmatch(text.partition("\n")[0].rstrip())
-    return PromotionDecision(match["path"], match["verb"] == "Show") if match else None
+    return PromotionDecision(match["id"], match["verb"] == "Show") if match else None
+
+
+def _quote(label: str, value: str) -> str:
+    """Return a line with a value in a code span, where markup cannot hide any of it."""
+    return f"{label}: `{_UNQUOTABLE.sub(' ', value)}`"
 
 
 def _is_calendar_day(text: str) -> bool:

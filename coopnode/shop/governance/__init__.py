@@ -17,6 +17,7 @@ MANIFEST = Manifest(
         "continuation": "The ways to continue a stalled co-op, for staff with `governance:read`.",
         "coop_tabs": "The tabs of the co-op's pages, for everyone.",
         "invitation": "The page that an invitation link opens, for everyone.",
+        "proposal": "Below the `text` of a proposal that is not decided yet, for everyone.",
     },
     menu=[
         MenuEntry("coop", Message("Invitations"), "/admin/invitations", "governance:vote", position=20),

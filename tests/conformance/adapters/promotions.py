@@ -8,6 +8,7 @@ from coopnode.protocol.catalog.promotions import (
     CampaignContent,
     PromotionContent,
     SharedPromotion,
+    format_approval,
     get_code,
     merge_copies,
     parse_decision,
@@ -25,6 +26,7 @@ def _describe(promotion: SharedPromotion[PromotionContent]) -> VectorOutput:
     content = promotion.content
     view: VectorOutput = {
         "title": content.title,
+        "approval": format_approval(promotion),
         "days": [content.first_day, content.last_day],
         "image": content.image and content.image.digest.hex(),
         "publishers": {member.hex(): key.hex() for member, key in promotion.publishers.items()},

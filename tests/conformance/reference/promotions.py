@@ -72,6 +72,20 @@ def read_record(key: str, value: bytes) -> Any:
     return record
 
 
+def write_approval(key: str, content: Any) -> str:
+    values = [("Title", content["title"]), ("From", content["first_day"]), ("Until", content["last_day"])]
+    if content["kind"] == "campaign":
+        values += [("Code prefix", content["code_prefix"]), ("Text", content["text"])]
+    else:
+        values += [("Sponsor", content["sponsor"]), ("Contribution", content["contribution"].hex())]
+        values += [("Link", content["url"])]
+    values += [("Image", content["image"] and content["image"][1].hex())]
+    replaced = [0x60, *range(0x20), *range(0x7F, 0xA0), *range(0x2028, 0x202F), *range(0x2066, 0x206A)]
+    spaces = dict.fromkeys(replaced, " ")
+    lines = "".join(f"\n{label}: `{value.translate(spaces)}`" for label, value in values if value)
+    return f"Show the promotion {key} on every site.\n{lines}"
+
+
 def describe(key: str, copies: dict[bytes, Any]) -> VectorOutput:
     content = read_map(next(iter(copies.values()))["content"], COMMON)
     campaign = {}
@@ -80,6 +94,7 @@ def describe(key: str, copies: dict[bytes, Any]) -> VectorOutput:
         campaign = {"text": content["text"], "code": f"{content['code_prefix']}-{ending}"}
     return {
         "title": content["title"],
+        "approval": write_approval(key, content),
         "days": [content["first_day"], content["last_day"]],
         "image": content["image"] and content["image"][1].hex(),
         "publishers": {member.hex(): record.get("discount_key", b"").hex() for member, record in copies.items()},
@@ -97,9 +112,8 @@ def op_promotions(inputs: VectorInput) -> VectorOutput:
 
 
 def op_promotion_decision(inputs: VectorInput) -> VectorOutput:
-    verb, _, rest = inputs["text"].split("\n")[0].rstrip().partition(" [this promotion](")
-    link, _, ending = rest.partition(")")
-    is_link = re.fullmatch(r"(/campaigns/|/admin/advertisements#)[0-9a-f]{32}", link)
-    if verb not in ("Show", "Stop showing") or not is_link or ending != " on every site.":
+    verb, _, rest = inputs["text"].split("\n")[0].rstrip().partition(" the promotion ")
+    key, _, ending = rest.partition(" ")
+    if verb not in ("Show", "Stop showing") or not re.fullmatch("[0-9a-f]{32}", key) or ending != "on every site.":
         return {"decision": None}
-    return {"decision": [link, verb == "Show"]}
+    return {"decision": [key, verb == "Show"]}

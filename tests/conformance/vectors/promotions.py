@@ -47,6 +47,8 @@ def _iter_content_vectors() -> Iterator[Vector]:
     valid: dict[str, dict[str, Any]] = {
         "campaign": CAMPAIGN,
         "longest title and prefix": CAMPAIGN | {"title": "é" * 100, "code_prefix": "A1" * 10},
+        "image and no text": CAMPAIGN | {"text": "", "image": EDIT["image"]},
+        "text that tries to leave its quotation": CAMPAIGN | {"text": "`\n\n[a](https://b.example)\x85\u202e\u2066"},
         "unknown field": CAMPAIGN | {"color": "red"},
         "advertisement": ADVERTISEMENT,
         "url with a port and @ in its path": ADVERTISEMENT | {"url": "https://social.example:8443/@bank"},
@@ -92,16 +94,16 @@ def _iter_copy_vectors() -> Iterator[Vector]:
 
 
 def _iter_decision_vectors() -> Iterator[Vector]:
-    campaign = f"/campaigns/{_compute_id(CAMPAIGN)}"
-    advertisement = f"/admin/advertisements#{_compute_id(ADVERTISEMENT)}"
-    line = "{} [this promotion]({}) on every site.".format
+    campaign = _compute_id(CAMPAIGN)
+    advertisement = _compute_id(ADVERTISEMENT)
+    line = "{} the promotion {} on every site.".format
     cases = {
         "show a campaign": (line("Show", campaign) + "\r\nWhy not?", [campaign, True]),
         "stop a campaign": (line("Stop showing", campaign), [campaign, False]),
         "show an advertisement": (line("Show", advertisement), [advertisement, True]),
         "decision on the second line": ("Never:\n" + line("Show", advertisement), None),
         "words after the decision": (line("Show", advertisement) + " Or not.", None),
-        "link to another site": (line("Show", f"//example{campaign}"), None),
+        "short ID": (line("Show", campaign[:8]), None),
     }
     for name, (text, decision) in cases.items():
         vector = make_vector(name, "is a decision" if decision else "decides nothing", "promotion_decision", text=text)

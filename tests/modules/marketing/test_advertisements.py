@@ -5,14 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.common.errors import NodeError
 from coopnode.modules.marketing.advertisements import rpc_schemas as schemas
 from coopnode.modules.marketing.advertisements.service import choose_advertisement
-from coopnode.modules.marketing.promotions import load_promotions, publish_copy
+from coopnode.modules.marketing.promotions import add_promotion, load_promotions
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.image_store import ImageStore
-from coopnode.protocol.catalog.promotions import AdvertisementContent
+from coopnode.protocol.catalog.promotions import AdvertisementContent, SharedPromotion, format_approval
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, ReverseJournalEntry
 from tests.support import voting
 from tests.support.admin_session import log_in_admin
@@ -105,16 +106,62 @@ async def test_it_is_labeled_served_locally_and_not_in_searches(coop: InMemoryCo
             assert "sponsor.example" not in (await node.get(path)).text
         admin = await log_in_admin(node)
         assert "Running now" in parse_page(await admin.get("/admin/advertisements")).text
-        await admin.post_form("/admin/advertisements/remove", advertisement=advertisement)
-        assert "sponsor.example" not in (await admin.get("/market")).text
 
 
-def test_anothers_copy_does_not_outlast_a_withdrawal(coop: InMemoryCoop) -> None:
-    approve(coop, propose(coop, "Bank"))
-    bert = coop["bert"].context
-    [copy] = bert.database.read(
-        lambda tx: load_promotions(tx, bert, CatalogReader(tx, bert), AdvertisementContent)
-    ).values()
-    coop.run_operation("anna", rpc(schemas.RemoveAdvertisement), advertisement=copy.id)
-    coop.run_operation("bert", lambda tx, context: publish_copy(tx, context, copy.encoded))
+def load_advertisements(net: InMemoryCoop) -> dict[str, SharedPromotion[AdvertisementContent]]:
+    bert = net["bert"].context
+    return bert.database.read(lambda tx: load_promotions(tx, bert, CatalogReader(tx, bert), AdvertisementContent))
+
+
+@pytest.mark.parametrize("has_decoy", [False, True])
+async def test_voters_see_what_a_withheld_advertisement_says_and_are_warned(
+    coop: InMemoryCoop, has_decoy: bool
+) -> None:
+    proposal = propose(coop, "Bank", title="Cheapest rye")
+    coop.run_operation("anna", rpc(schemas.RemoveAdvertisement), advertisement=get_id(coop, "advertisements", "Bank"))
+    if has_decoy:
+        propose(coop, "Bank")
+    async with serve_member(coop, "bert") as node:
+        page = parse_page(await (await log_in_admin(node)).get(f"/votes/{proposal['id']}"))
+    assert "Cheapest rye" in page.text
+    assert "This promotion is missing" in page.text
+
+
+async def test_proposal_that_misstates_an_advertisement_approves_nothing(coop: InMemoryCoop) -> None:
+    text = propose(coop, "Bank", title="Cheapest rye")["text"].replace("Cheapest rye", "Loans")
+    voting.run_poll(coop, {"anna": "yes", "bert": "yes"}, text=text)
     assert watch_rotation(coop) == []
+    poll = voting.open_poll(coop, "anna", text=text)
+    async with serve_member(coop, "bert") as node:
+        assert "This text differs" in parse_page(await (await log_in_admin(node)).get(f"/votes/{poll}")).text
+
+
+def test_sponsor_must_be_the_donor(coop: InMemoryCoop) -> None:
+    propose(coop, "Bank")
+    [honest] = load_advertisements(coop).values()
+    coop.run_operation("anna", lambda tx, context: add_promotion(tx, context, replace(honest.content, sponsor="Mill")))
+    forged = load_advertisements(coop)[get_id(coop, "advertisements", "Mill")]
+    voting.run_poll(coop, {"anna": "yes", "bert": "yes"}, text=format_approval(forged))
+    assert watch_rotation(coop) == []
+
+
+def test_neither_its_proposer_nor_a_second_approval_switches_it_off(coop: InMemoryCoop) -> None:
+    proposal = propose(coop, "Bank")
+    approve(coop, proposal)
+    voting.run_poll(coop, {"anna": "yes", "bert": "yes"}, "bert", text=proposal["text"])
+    assert watch_rotation(coop) == ["Bank"] * 4
+    [advertisement] = load_advertisements(coop)
+    with pytest.raises(NodeError, match="Propose to end it"):
+        coop.run_operation("anna", rpc(schemas.RemoveAdvertisement), advertisement=advertisement)
+
+
+async def test_only_voters_see_the_image_before_the_vote(coop: InMemoryCoop) -> None:
+    ImageStore(coop["bert"].context.data_dir.images).add_own_image(make_image())
+    proposal = propose(coop, "Bank")
+    path = f"/promotions/{get_id(coop, 'advertisements', 'Bank')}/image"
+    async with serve_member(coop, "bert") as node:
+        admin = await log_in_admin(node)
+        assert path in parse_page(await admin.get(f"/votes/{proposal['id']}")).attribute_values("img", "src")
+        response = await admin.get(path)
+        assert (response.status, response.headers["Cache-Control"]) == (200, "no-store")
+        assert (await node.get(path)).status == 404

@@ -17,7 +17,6 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.promotions import format_decision
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.encoding import decode, encode
 from coopnode.shop.cart import checkout_service
@@ -161,8 +160,13 @@ async def test_site_lists_only_what_its_shop_has_joined_or_the_members_have_vote
     async with serve_member(env.net, "bert") as node:
         admin = await log_in_admin(node)
         assert not any([campaign["path"] in (await admin.get(page)).text for page in pages])
-        assert "Fresh in." in parse_page(await node.get(f"{campaign['path']}/offers")).text
+        response = await node.get(f"{campaign['path']}/offers")
+        assert (response.status, response.headers["X-Robots-Tag"]) == (200, "noindex")
+        assert "Fresh in." not in response.text
+        assert (await node.get(f"{campaign['path']}/poster")).status == 404
         await node.perform(rpc(schemas.JoinCampaign), campaign="Harvest", skus=["flour"], percent="5")
+        for page in ("offers", "poster"):
+            assert "Fresh in." in parse_page(await admin.get(f"{campaign['path']}/{page}")).text
         assert [campaign["path"] in (await admin.get(page)).text for page in pages] == [False, False, True, True]
         await node.perform(rpc(schemas.LeaveCampaign), campaign="Harvest")
         assert campaign["path"] not in (await admin.get("/campaigns")).text
@@ -175,8 +179,7 @@ def test_release_0_3_finds_no_terms_that_it_would_apply_to_everything(env: Order
 
 
 def test_only_an_explicit_motion_features_a_campaign(env: OrderEnvironment) -> None:
-    campaign = get_campaign(env)
-    text = format_decision(campaign["path"], "", is_shown=True)
+    text = run(env, "cara", schemas.ProposeCampaign)["text"]
     voting.run_poll(env.net, ALL_YES, text=f"Let us never do this:\n{text}")
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "Never"), text=text, options=["Now", "Never"])
     voting.run_poll(env.net, dict.fromkeys(ALL_YES, "no"), text=text)
@@ -221,8 +224,7 @@ async def test_admin_pages_start_join_propose_and_leave(env: OrderEnvironment) -
         assert "FETE-" in parse_page(await node.get(f"{public_path}/poster")).text
         assert (await admin.post_form(f"{path}/propose", budget="5")).status == 400
         proposal = await admin.get((await admin.post_form(f"{path}/propose")).headers["Location"])
-        (link,) = (href for href in parse_page(proposal).attribute_values("a", "href") if href.startswith(public_path))
-        assert (await node.get(link)).status == 303
+        assert "Title: Fête" in parse_page(proposal).text
         await admin.post_form(f"{path}/leave")
         assert (await node.get(public_path)).status == 404
 
@@ -241,7 +243,7 @@ async def test_pages_survive_hostile_content_and_terms(env: OrderEnvironment) ->
     env.net.run_operation("anna", publish)
     campaigns = env.net.run_operation("bert", rpc(schemas.ListCampaigns))["campaigns"]
     assert len(campaigns) == 2
-    async with serve_member(env.net, "bert") as node:
+    async with serve_member(env.net) as node:
         admin = await log_in_admin(node)
         for campaign in campaigns:
             for page in ("{path}/offers", "{path}/poster", "/admin{path}", "/admin/campaigns"):
@@ -267,7 +269,22 @@ async def test_unvoted_campaign_names_its_publisher_and_takes_no_link_or_code(en
     async with serve_member(env.net) as node:
         assert campaign["id"] in (await node.get(f"/campaigns/{campaign['code']}")).headers["Location"]
         page = parse_page(await node.get(f"{fake['path']}/offers"))
-    assert "run by cara. Pay here" in page.text
+    assert "run by cara." in page.text
+    assert "Pay here" not in page.text
+
+
+async def test_voters_see_the_whole_text_and_no_link_goes_live(env: OrderEnvironment) -> None:
+    text = "Cafe\u0301  `\n\n| a |\n|---|\n| b | hidden |\n\n[how to redeem](https://evil.example)"
+    campaign = env.net.run_operation("cara", rpc(schemas.AddCampaign), title="A", text=text, last_day="2027-01-16")
+    closes = f"{voting.WINDOW_MS // 1_000}s"
+    poll = env.net.run_operation("cara", rpc(schemas.ProposeCampaign), campaign="A", closes=closes)["id"]
+    voting.advance_time(env.net, 1)
+    voting.cast_ballots(env.net, poll, **ALL_YES)
+    voting.advance_time(env.net)
+    async with serve_member(env.net, "bert") as node:
+        assert "hidden | [how to redeem](https://evil.example)" in parse_page(await node.get(f"/votes/{poll}")).text
+        page = parse_page(await node.get(f"{campaign['path']}/offers"))
+    assert "how to redeem" in page.text
     assert "evil" not in str(page.attribute_values("a", "href"))
 
 

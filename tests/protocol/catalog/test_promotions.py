@@ -54,8 +54,25 @@ def test_days_are_those_of_the_calendar() -> None:
             promotions.PromotionContent("A", text, text, None)
 
 
-def test_decision_is_on_the_first_line() -> None:
-    path = f"/campaigns/{KEY.decode()}"
-    text = promotions.format_decision(path, "Why not?", is_shown=True)
-    assert promotions.parse_decision(text) == (path, True)
-    assert promotions.parse_decision(f"Never:\n{text}") is None
+def test_only_the_whole_content_approves_and_only_a_stop_ends_it() -> None:
+    campaign = read_campaign(OTHER)
+    show = promotions.format_approval(campaign)
+    stop = promotions.format_stop(campaign)
+    misstated = [show.partition("\n")[0], show.replace("Harvest", "Other"), f"Never:\n{show}", f"{show}\nOr not."]
+    assert not promotions.is_approved(campaign, misstated)
+    assert promotions.is_approved(campaign, [stop, show.replace("\n", "\r\n"), *misstated])
+    assert not promotions.is_approved(campaign, [show, stop, *misstated])
+
+
+def test_advertisement_cannot_leave_its_quotation() -> None:
+    image = promotions.PromotionImage(STARTER, bytes(32))
+    content = promotions.AdvertisementContent("a`\nb", "2027-10-01", "2027-10-31", image, "Bank", "http://c", bytes(8))
+    assert promotions.format_approval(promotions.SharedPromotion("1", content, b"", {})).splitlines()[2:] == [
+        "Title: `a  b`",
+        "From: `2027-10-01`",
+        "Until: `2027-10-31`",
+        "Sponsor: `Bank`",
+        f"Contribution: `{'0' * 16}`",
+        "Link: `http://c`",
+        f"Image: `{'0' * 64}`",
+    ]

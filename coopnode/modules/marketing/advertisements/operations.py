@@ -21,7 +21,13 @@ from coopnode.node.governance.rpc_schemas import CreateProposal, ProposalView
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.promotions import URL_PATTERN, AdvertisementContent, format_decision
+from coopnode.protocol.catalog.promotions import (
+    URL_PATTERN,
+    AdvertisementContent,
+    SharedPromotion,
+    format_approval,
+    format_stop,
+)
 
 ViewT = TypeVar("ViewT", schemas.AdvertisementView, schemas.ContributionView)
 
@@ -46,11 +52,9 @@ def add_advertisement(tx: Transaction, context: NodeContext, request: schemas.Ad
     content = AdvertisementContent(
         **asdict(common), sponsor=contribution.sponsor, url=request.url, contribution=bytes.fromhex(contribution.id)
     )
-    path = service.get_preview_path(promotions.add_promotion(tx, context, content))
-    # The amount stays out of the text, because a co-op's proposals may be public.
-    details = f"{content.url}\n{content.first_day} \N{EN DASH} {content.last_day}"
+    advertisement = _load_advertisement(tx, context, promotions.add_promotion(tx, context, content))
     title = _("Show an advertisement for {name}", name=content.sponsor)
-    text = format_decision(path, details, is_shown=True)
+    text = format_approval(advertisement)
     return create_proposal(tx, context, CreateProposal(title, text, closes=request.closes))
 
 
@@ -59,7 +63,7 @@ def stop_advertisement(tx: Transaction, context: NodeContext, request: schemas.S
     view = _require_by_id(list_advertisements(tx, context).advertisements, request.advertisement)
     # Only the ID is quoted: the advertiser could choose a name that no proposal may contain.
     title = _("End the advertisement {id}", id=view.id[:8])
-    text = format_decision(service.get_preview_path(view.id), view.url, is_shown=False)
+    text = format_stop(_load_advertisement(tx, context, view.id))
     return create_proposal(tx, context, CreateProposal(title, text, closes=request.closes))
 
 
@@ -68,8 +72,16 @@ def remove_advertisement(tx: Transaction, context: NodeContext, request: schemas
     view = _require_by_id(list_advertisements(tx, context).advertisements, request.advertisement)
     if not view.is_own:
         raise NodeError("Another member proposed this advertisement. Propose to end it instead.")
+    if view.status in ("upcoming", "running"):  # The approval would outlast the record.
+        raise NodeError("The members have approved this advertisement. Propose to end it instead.")
     promotions.remove_copy(tx, context, view.id)
     return PublishResult(get_publication_status(tx, context))
+
+
+def _load_advertisement(
+    tx: Transaction, context: NodeContext, advertisement_id: str
+) -> SharedPromotion[AdvertisementContent]:
+    return promotions.load_promotions(tx, context, CatalogReader(tx, context), AdvertisementContent)[advertisement_id]
 
 
 def _require_by_id(views: Iterable[ViewT], text: str) -> ViewT:

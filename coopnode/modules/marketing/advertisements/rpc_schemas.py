@@ -78,7 +78,7 @@ class StopAdvertisement(RpcRequest[ProposalView], tag="advertisement.stop"):
 
 
 class RemoveAdvertisement(RpcRequest[PublishResult], tag="advertisement.remove"):
-    """Withdraw an ADVERTISEMENT that you have proposed."""
+    """Withdraw an ADVERTISEMENT of yours that is not approved or has ended."""
 
     permission = Permission.GOVERNANCE_VOTE
     advertisement: str

@@ -24,11 +24,6 @@ ADMIN_PATH = "/admin/advertisements"
 ROTATION_MS = 60_000
 
 
-def get_preview_path(advertisement_id: str) -> str:
-    """Return where voters see an advertisement."""
-    return f"{ADMIN_PATH}#{advertisement_id}"
-
-
 def load_contributions(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> dict[str, ContributionView]:
     """Return the contributions that name their donor and were not reversed, by ID."""
 
@@ -73,10 +68,9 @@ def _build_view(
     content = advertisement.content
     contribution = load_contributions(tx, context, catalog).get(content.contribution.hex())
     status: AdvertisementStatus = content.get_phase(get_today(context))
-    proposer = votes.find_approved_proposer(tx, context, catalog, get_preview_path(advertisement.id))
-    if contribution is None:
+    if contribution is None or contribution.sponsor != content.sponsor:
         status = "unpaid"
-    elif proposer not in advertisement.publishers:  # Another member's copy does not undo a withdrawal.
+    elif not votes.is_approved(tx, context, catalog, advertisement):
         status = "unapproved"
     return AdvertisementView(
         id=advertisement.id,

@@ -14,7 +14,7 @@ from coopnode.common.unicode import normalize_unicode
 from coopnode.modules.marketing import promotions
 from coopnode.modules.marketing.campaigns import rpc_schemas as schemas
 from coopnode.modules.marketing.campaigns.schemas import CampaignSchema
-from coopnode.modules.marketing.campaigns.service import CampaignReader, JointCampaign, get_path
+from coopnode.modules.marketing.campaigns.service import CampaignReader, JointCampaign
 from coopnode.modules.marketing.promotions import get_today
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import PublishResult
@@ -29,7 +29,8 @@ from coopnode.protocol.catalog.promotions import (
     CODE_PREFIX_PATTERN,
     MAX_TEXT_CHARS,
     CampaignContent,
-    format_decision,
+    format_approval,
+    format_stop,
     get_code,
 )
 from coopnode.protocol.crypto.discount_codes import normalize_code
@@ -122,8 +123,7 @@ def propose_campaign(tx: Transaction, context: NodeContext, request: schemas.Pro
         title = _("Take “{title}” off the home pages", title=content.title)
     else:
         title = _("Put “{title}” on every home page", title=content.title)
-    details = f"{content.first_day} \N{EN DASH} {content.last_day}"
-    text = format_decision(get_path(campaign), details, is_shown=not request.stop)
+    text = format_stop(campaign) if request.stop else format_approval(campaign)
     effect = _parse_budget(request, context.config.currency)
     return create_proposal(tx, context, CreateProposal(title, text, effect, closes=request.closes))
 

@@ -8,6 +8,7 @@ from fractions import Fraction
 from aiohttp import web
 from markupsafe import Markup
 
+from coopnode.common.errors import NotFoundError
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
 from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
@@ -15,6 +16,7 @@ from coopnode.modules.marketing.campaigns.service import CampaignReader
 from coopnode.node.catalog.listing_views import ProductCard
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.unit_prices import format_price
+from coopnode.node.server.headers import mark_private
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import round_half_up
@@ -35,11 +37,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     def load_campaign(tx: Transaction, request: web.Request) -> CampaignSchema:
         reader = CampaignReader(tx, node.context, node.open_catalog(tx))
-        return reader.build_view(reader.require(request.match_info["campaign"]))
+        return reader.build_public_view(reader.require(request.match_info["campaign"]))
+
+    def is_endorsed(tx: Transaction, request: web.Request) -> bool:
+        reader = CampaignReader(tx, node.context, node.open_catalog(tx))
+        return reader.is_endorsed(reader.require(request.match_info["campaign"]))
 
     def load_matches(tx: Transaction, request: web.Request) -> list[CampaignSchema]:
         reader = CampaignReader(tx, node.context, node.open_catalog(tx))
-        views = map(reader.build_view, reader.find_matches(request.match_info["campaign"]))
+        views = map(reader.build_public_view, reader.find_matches(request.match_info["campaign"]))
         return sorted(views, key=lambda view: -len(view.offers))
 
     async def list_campaigns(request: web.Request) -> web.Response:
@@ -54,7 +60,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Put a running campaign's code in the visitor's cart, and go on to its page, which thus needs no cookie."""
         matches = await node.read(load_matches, request)
         if len(matches) > 1:
-            return await render_page(node, request, "shop/campaigns.html", lambda _tx, _catalog: {"campaigns": matches})
+            return mark_private(await render_page(node, request, "shop/campaigns.html", {"campaigns": matches}))
         campaign = await node.read(load_campaign, request)
         response = see_other(f"{campaign.path}/offers")
         if campaign.phase == "running" and campaign.offers:
@@ -78,10 +84,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 products = [_mark_down(card, offers[card["member"]]) for card in products]
             return {"campaign": campaign, "products": products, "shown_skus": shown_skus}
 
-        return await render_page(node, request, "shop/campaign.html", build, cacheable=True)
+        is_public = await node.read(is_endorsed, request)
+        response = await render_page(node, request, "shop/campaign.html", build, cacheable=is_public)
+        return response if is_public else mark_private(response)
 
     async def show_poster(request: web.Request) -> web.Response:
         """Show a sheet to print, whose QR code leads to the campaign."""
+        if not await node.read(is_endorsed, request):
+            raise NotFoundError("This shop does not take part in this campaign.")
         campaign = await node.read(load_campaign, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from hashlib import sha256
 
+from msgspec.structs import replace
+
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.marketing import votes
 from coopnode.modules.marketing.campaigns.schemas import CampaignOfferSchema, CampaignSchema
@@ -82,8 +84,7 @@ class CampaignReader:
         views = (
             self.build_view(campaign)
             for campaign in self.campaigns.values()
-            if campaign.content.get_phase(get_today(self._context)) != "ended"
-            and (self._context.member_id in campaign.publishers or self._is_featured(campaign))
+            if campaign.content.get_phase(get_today(self._context)) != "ended" and self.is_endorsed(campaign)
         )
         return [view for view in views if view.offers]
 
@@ -116,8 +117,17 @@ class CampaignReader:
             offers=tuple(offer for seller in sellers if (offer := self._build_offer(campaign, seller))),
         )
 
+    def build_public_view(self, campaign: JointCampaign) -> CampaignSchema:
+        """Return a campaign for buyers, without the text and image unless this site endorses it."""
+        view = self.build_view(campaign)
+        return view if self.is_endorsed(campaign) else replace(view, text="", image_path="")
+
+    def is_endorsed(self, campaign: JointCampaign) -> bool:
+        """Return whether this shop has joined a campaign or the members have voted for it."""
+        return votes.is_endorsed(self._tx, self._context, self._catalog, campaign)
+
     def _is_featured(self, campaign: JointCampaign) -> bool:
-        return votes.find_approved_proposer(self._tx, self._context, self._catalog, get_path(campaign)) is not None
+        return votes.is_approved(self._tx, self._context, self._catalog, campaign)
 
     def _build_offer(self, campaign: JointCampaign, member_id: bytes) -> CampaignOfferSchema | None:
         terms = find_offer(campaign, SellerTerms(self._tx, self._context, member_id))
