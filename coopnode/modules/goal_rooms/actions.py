@@ -14,7 +14,7 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_money
-from coopnode.modules.goal_rooms import open_items, parsing, what_if_tables
+from coopnode.modules.goal_rooms import open_items, parsing, participant_names, what_if_tables
 from coopnode.modules.goal_rooms.item_access import is_accepted, require_access
 from coopnode.modules.goal_rooms.open_items import get_pending_proposals, is_unanswered_by
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
@@ -50,6 +50,12 @@ class RoomActor(Struct, frozen=True):
         """The current time on this node."""
         return self.mailbox.context.env.now_ms()
 
+    def resolve_participant(self, query: str) -> bytes:
+        """Return an active participant by ID or shown name. Raises NotFoundError or InvalidInputError."""
+        names = participant_names.list_names(self.mailbox.tx, self.mailbox.context, self.room, self.party)
+        active = {party: name for party, name in names.items() if self.room.get_active_participant(party)}
+        return parsing.resolve_participant(active, query)
+
     def add_item(self, kind: str, fields: ChangeDict) -> ChangeDict:
         """Return the change that creates an item, leaving out empty fields."""
         key = self.mailbox.context.env.random_bytes(ITEM_KEY_BYTES)
@@ -72,7 +78,7 @@ def post_message(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Remove a participant. The open tasks and promises of someone from the actor's own side pass to the actor."""
-    party = parsing.resolve_participant(actor.room, require_text(form, "participant", Message("Choose a participant.")))
+    party = actor.resolve_participant(require_text(form, "participant", Message("Choose a participant.")))
     if party == actor.room.buyer:
         raise InvalidInputError("The buyer owns the room and cannot be removed.")
     is_own = party != actor.party and actor.room.participants[party].side == actor.party
@@ -236,7 +242,7 @@ def hand_over(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Hand the customer over to a colleague, with the agreed goal and the promises of the actor's side."""
     room = actor.room
     side = actor.room.participants[actor.party].side
-    party = parsing.resolve_participant(room, require_text(form, "participant", Message("Choose a participant.")))
+    party = actor.resolve_participant(require_text(form, "participant", Message("Choose a participant.")))
     if room.adopted_proposal is None:
         raise InvalidInputError("Agree on the goal before handing over.")
     own_side = {participant.party for participant in room.participants.values() if participant.side == side}
@@ -282,7 +288,7 @@ def _get_fields(
         text = require_text(form, label, error_message)
         fields[label] = text if label == "text" else " ".join(text.split())
     if "assignee" in form:
-        fields["assignee"] = parsing.resolve_participant(actor.room, name) if (name := form["assignee"]) else None
+        fields["assignee"] = actor.resolve_participant(name) if (name := form["assignee"]) else None
     if "due" in form:
         fields["due_ms"] = parsing.get_date_ms(form, "due", actor.now_ms)
     if get_text(form, "status"):

@@ -85,7 +85,7 @@ def _write_invitation(tx: Transaction, context: NodeContext, guest: RoomGuestRow
     if loaded is None or invitee is None or loaded.entries[invitee.join_entry_id].entry.author != member:
         return None
     room = loaded.room
-    name = loaded.get_participant_name(member)
+    name = CatalogReader(tx, context).get_member_name(context.member_id)
     goals = [proposal.terms["goal"] for proposal in room.proposals.values() if member in proposal.agreed]
     subscription = identify_subscription(context, seats.get_subscription_id(guest.room_id, guest.seat), guest.email)
     link = f"{url}{make_link_path(context, EmailLinkPurpose.CONFIRM, subscription)}?invitation=1"

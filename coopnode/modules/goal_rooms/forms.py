@@ -23,6 +23,7 @@ from coopnode.modules.goal_rooms import (
     offers,
     operations,
     parsing,
+    participant_names,
     seats,
     service,
     testimonial_operations,
@@ -197,6 +198,7 @@ def build_room_context(
         "offer_values": offers.build_offer_form(tx, context, loaded.room, request.query.get("edit", ""))
         if can_offer
         else {},
+        "buyer_name": participant_names.get_full_name(catalog, loaded.room.participants[loaded.room.buyer]),
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),
         "is_public": bool(context.config.public_url),

@@ -86,7 +86,8 @@ def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRo
     mailbox = MessageBox(tx, context)
     seat = request.seat
     prospect = " ".join(request.prospect.split())
-    name = " ".join(request.name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
+    guest_name = "" if seat == MEMBER_SEAT else " ".join(request.name.split())
+    name = guest_name or CatalogReader(tx, context).get_member_name(context.member_id)
     fields: ChangeDict = {"title": " ".join(request.title.split()), "name": name}
     if not fields["title"]:
         raise InvalidInputError("Enter a short title.")

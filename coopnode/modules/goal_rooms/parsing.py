@@ -166,10 +166,8 @@ def find_by_prefix(names: Mapping[bytes, str], query: str, *, prefers_exact: boo
     )
 
 
-def resolve_participant(room: GoalRoom, query: str, among: Sequence[bytes] | None = None) -> bytes:
-    """Return a participant, by default an active one, by name or ID. Raises NotFoundError or InvalidInputError."""
-    parties = filter(room.get_active_participant, room.participants) if among is None else among
-    names = {party: room.participants[party].name for party in parties}
+def resolve_participant(names: Mapping[bytes, str], query: str) -> bytes:
+    """Return one of the parties in *names* by name or ID. Raises NotFoundError or InvalidInputError."""
     matches = find_by_prefix(names, query)
     if not matches:
         raise NotFoundError(

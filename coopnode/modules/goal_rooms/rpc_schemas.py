@@ -98,7 +98,7 @@ class CreateRoom(RpcRequest[RoomInvitation], tag="room.create"):
     goal: ActionFields | None = None
     """The fields of the `propose` action."""
     name: str = ""
-    """The author's display name. Defaults to the member's name."""
+    """The name of the guest in `seat`. A member always appears under their trading name."""
     rfq: str = ""
     """Key of the buyer's RFQ that the room is about."""
     seat: int = 0

@@ -64,7 +64,7 @@ class LoadedRoom:
         return self.room.room_id
 
     def get_participant_name(self, party: bytes) -> str:
-        """Return a participant's name in this room, or ""."""
+        """Return the unverified name in the room's log, or "". Pages show others by `participant_names`."""
         participant = self.room.participants.get(party)
         return "" if participant is None else participant.name
 

@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import parsing, service
+from coopnode.modules.goal_rooms import parsing, participant_names, service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HiddenTestimonial,
     HideTestimonial,
@@ -64,11 +64,12 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
     room = loaded.room
     if room.outcome is None:
         raise InvalidInputError("Close the goal with `coopnode room close` first. A testimonial states its outcome.")
-    subject = _resolve_subject(loaded, request.participant)
+    names = participant_names.list_names(tx, context, room, own_party)
+    subject = _resolve_subject(room, names, request.participant)
     if get_party_member_id(subject.party) == context.member_id:
         raise InvalidInputError(
             "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
-            name=subject.name,
+            name=names[subject.party],
         )
     fields = {
         "buyer": own_party,
@@ -91,7 +92,7 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
     change = {"type": ChangeKind.TESTIMONIAL, "party": subject.party, "testimonial": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return WrittenTestimonial(loaded.room_id.hex(), subject.name, view)
+    return WrittenTestimonial(loaded.room_id.hex(), names[subject.party], view)
 
 
 class TestimonialCandidate(NamedTuple):
@@ -134,21 +135,21 @@ def list_testimonial_candidates(
             at_ms=context.env.now_ms(),
             age_s=0,
         )
-        candidates.append(TestimonialCandidate(participant.party.hex(), participant.name, last is not None, preview))
+        name = participant_names.get_full_name(catalog, participant)
+        candidates.append(TestimonialCandidate(participant.party.hex(), name, last is not None, preview))
     return candidates
 
 
-def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
+def _resolve_subject(room: GoalRoom, names: dict[bytes, str], text: str) -> RoomParticipant:
     """Return the participant that a testimonial is about, by name or ID.
 
     Raises NotFoundError or InvalidInputError.
     """
-    room = loaded.room
-    others = [party for party in loaded.room.participants if party != loaded.room.buyer]
-    subject = room.participants[parsing.resolve_participant(room, text, others)]
+    others = {party: name for party, name in names.items() if party != room.buyer}
+    subject = room.participants[parsing.resolve_participant(others, text)]
     if is_visitor_party(subject.party):
         raise InvalidInputError(
-            "{name} is a guest and has no profile on which to publish a testimonial.", name=subject.name
+            "{name} is a guest and has no profile on which to publish a testimonial.", name=names[subject.party]
         )
     # Staff earn it for their business.
     return room.participants[subject.side] if is_guest_party(subject.party) else subject

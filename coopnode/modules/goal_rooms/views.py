@@ -20,6 +20,7 @@ from coopnode.modules.goal_rooms import (
     offers,
     open_items,
     parsing,
+    participant_names,
     revisions,
     schemas,
     seats,
@@ -162,14 +163,14 @@ class _RoomSerializer:
         self._viewer = viewer
         self._person = person
         self._catalog = CatalogReader(tx, context)
+        self._names = participant_names.list_names(tx, context, room, viewer)
         self._now_ms = context.env.now_ms()
 
     def get_name(self, party: bytes | None) -> str:
         """Return a participant's name, an ID prefix if they are unknown, or "" for None."""
         if party is None:
             return ""
-        participant = self._room.participants.get(party)
-        return party.hex()[:12] if participant is None else participant.name
+        return self._names.get(party, party.hex()[:12])
 
     def serialize_steps(self, shown_offers: Sequence[schemas.RoomOfferSchema]) -> Iterator[schemas.RoomStepSchema]:
         """Yield the current goal's steps. A closed goal has only those that were taken."""
@@ -212,7 +213,7 @@ class _RoomSerializer:
         member_id = get_party_member_id(participant.party)
         return schemas.RoomParticipantSchema(
             party=party.hex(),
-            name=participant.name,
+            name=self.get_name(party),
             role=participant.role.value,
             is_active=participant.is_active,
             is_me=party == self._person,

@@ -40,7 +40,7 @@ def room() -> None:
 )
 @click.argument("title")
 @click.option("--invite", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
-@click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
+@click.option("--name", hidden=True, expose_value=False, help="Ignored; accepted for scripts written for 0.3.")
 @click.option("--prospect", default="", metavar="NAME", help="Open the room as a seller, for a buyer without a node.")
 @click.option("--email", default="", help="With --prospect: their address for notifications.")
 @click.option("--buyer", default="", metavar="MEMBER", help="Open the room as a seller, for this member.")
