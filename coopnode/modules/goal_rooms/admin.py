@@ -57,6 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
         title, goal = forms.parse_new_room(form)
         fields: Json = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
+        fields["user"] = admin.get_user(request).username
         if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
             raise InvalidInputError("Specify either a member or a guest.")
         result = await admin.execute(request, rpc_schemas.CreateRoom(title, forms.parse_invitees(form), goal, **fields))

@@ -107,7 +107,7 @@ def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "")
     if action == "invite":
         email = form.get("email", "") if seat == MEMBER_SEAT else ""  # Guests must not make this node send email.
         member, guest, role = (form.get(name, "") for name in ("member", "guest", "role"))
-        return schemas.InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
+        return schemas.InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat, user)
     if action == "write_testimonial":
         return schemas.WriteTestimonial(room, key, form.get("text", ""), seat)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:

@@ -83,10 +83,12 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.Res
     return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
 
-def revoke_shown_links(tx: Transaction, context: NodeContext, username: str) -> None:
-    """Replace the links that a user was shown, and those to which these lead."""
-    for guest in tx.table(GoalRoomTable).list_guests_shown_to(username):
-        _revoke_link(tx, context, guest)
+def revoke_user_links(tx: Transaction, context: NodeContext, username: str) -> None:
+    """Replace the links that a user was shown or could receive by email, and those to which these lead."""
+    known = tx.table(GoalRoomTable).list_guests_known_to(username)
+    for guest in known:
+        _revoke_link(tx, context, guest, username)
+    for guest in known:  # Only now, so that no new link goes to an address of the user.
         _revoke_reachable_links(tx, context, guest.room_id, guest.seat)
 
 
@@ -139,11 +141,12 @@ def _revoke_reachable_links(tx: Transaction, context: NodeContext, room_id: byte
         offers.replace_order_links(tx, context, loaded.room)
 
 
-def _revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow) -> None:
-    """Replace a link. An address that any of its holders could have entered does not get the new one."""
-    if guest.is_email_from_link:
+def _revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow, username: str = "") -> None:
+    """Replace a link. An address that any of its holders or the user could have entered does not get the new one."""
+    is_suspect = guest.is_email_from_link or username in guest.email_entered_by.split()
+    if is_suspect:
         tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(guest.room_id, guest.seat))
-    _replace_link(tx, context, guest.room_id, guest.seat, "" if guest.is_email_from_link else guest.email)
+    _replace_link(tx, context, guest.room_id, guest.seat, "" if is_suspect else guest.email)
 
 
 def _replace_link(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
@@ -179,15 +182,22 @@ def set_guest_email(
         raise InvalidInputError("Your email address has already been set.")
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
-    tx.table(GoalRoomTable).save_guest(replace(guest, email=parse_email(email), is_email_from_link=True))
+    updated = replace(guest, email=parse_email(email), is_email_from_link=True, email_entered_by=guest.shown_to)
+    tx.table(GoalRoomTable).save_guest(updated)
     request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email), verified_email)
 
 
 def register_guest(
-    tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str, verified_email: str = ""
+    tx: Transaction,
+    context: NodeContext,
+    room_id: bytes,
+    seat: int,
+    email: str,
+    verified_email: str = "",
+    user: str = "",
 ) -> str:
     """Return the token of a new guest, and ask for consent to updates if *email* is given. Raises InvalidInputError."""
-    token = seats.issue_guest_token(tx, context, room_id, seat, parse_email(email))
+    token = seats.issue_guest_token(tx, context, room_id, seat, parse_email(email), user)
     request_email_consent(tx, context, room_id, seat, parse_email(email), verified_email)
     return token
 

@@ -50,12 +50,13 @@ def advance_order(tx: Transaction, local: order_hooks.LocalOrder) -> bool:
 
 @state_hooks.revoke_user_secrets.implement
 def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lost: frozenset[Permission]) -> None:
-    """Revoke the calendar's link, which release 0.3 also showed to readers, and the guests' links that were shown."""
+    """Revoke the calendar's link, which release 0.3 also showed to readers, and the user's guests' links and offers."""
     if lost & {Permission.PURCHASING_READ, Permission.PURCHASING_WRITE}:
-        from coopnode.modules.goal_rooms import calendar, guests  # Every order loads this file.
+        from coopnode.modules.goal_rooms import calendar, guests, offers  # Every order loads this file.
 
         tx.meta.set(calendar.CALENDAR_TOKEN_KEY, None)
-        guests.revoke_shown_links(tx, context, username)
+        guests.revoke_user_links(tx, context, username)
+        offers.revoke_user_offers(tx, context, username)
 
 
 @business_orders.business_user_removed.implement

@@ -333,6 +333,27 @@ def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:
             offers.withdraw_offer(tx, offer_id)
 
 
+def revoke_user_offers(tx: Transaction, context: NodeContext, username: str) -> None:
+    """End the offers that a user has made. Their orders stay, but cannot be placed again once canceled."""
+    for room_id, key, offer_id in tx.table(GoalRoomTable).list_offers_by_user(username):
+        # This holds even if the room cannot be written to.
+        tx.table(OfferTable).set_expiry(offer_id, 0)
+        row = tx.table(OfferTable).get(offer_id)
+        loaded, _ = service.load_room(tx, room_id)
+        if row is None or loaded is None or offers.get_accepting_order(tx, row) is not None:
+            continue
+        item = loaded.room.items.get(key)
+        if item is None or not item.is_visible or not loaded.can_edit(item.author):
+            continue
+        if item.goal_number != loaded.room.goal_number:
+            continue
+        try:
+            deletion = edit_item(item, deleted=True)
+            service.append_entry(MessageBox(tx, context), loaded, deletion, seat=get_party_seat(item.author))
+        except NodeError as error:  # It must not block the user's removal.
+            log.warning("Could not delete an offer in room %s: %s", room_id.hex(), error)
+
+
 def post_order_updates(mailbox: MessageBox) -> None:
     """Post each status change of an order to the offer that it accepted, once."""
     if not mailbox.can_auto_reply:  # After a restore, the updates may already have been posted.

@@ -100,7 +100,11 @@ def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRo
     elif request.buyer:
         fields["buyer"] = list(_identify_member(tx, context, request.buyer, [name]))
     loaded = service.create_room(mailbox, fields | ({"rfq": request.rfq} if request.rfq else {}), seat=seat)
-    token = guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email) if prospect else ""
+    token = (
+        guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email, user=request.user)
+        if prospect
+        else ""
+    )
     for member in request.invite:
         loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", member, role=RoomRole.SELLER, seat=seat))[0]
     if request.goal:
@@ -160,6 +164,8 @@ def perform_room_action(
         loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", colleague))[0]
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, get_party_seat(author))
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
+    if request.action == "add_offer" and user and key:
+        tx.table(GoalRoomTable).set_offer_user(loaded.room_id, bytes.fromhex(key), user)
     view = views.serialize_room(tx, context, loaded.room, lead, user=user)
     needs_confirmation = False
     if request.action == "accept_offer" and not request.data.get("confirmation"):
@@ -309,7 +315,7 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRo
     if name:
         _check_guest_name(name, names)
         seat = seats.find_free_seat(context, room)
-        token = guests.register_guest(tx, context, loaded.room_id, seat, request.email)
+        token = guests.register_guest(tx, context, loaded.room_id, seat, request.email, user=request.user)
         party = messages.make_party_id(context.member_id, seat)
     elif is_staff:
         seat = seats.find_free_seat(context, room, seats.STAFF_SEATS)

@@ -2,7 +2,8 @@
 
 In requests, `room` is a prefix of a room's ID or title. `seat` selects who acts: 0 is this node's member, and higher
 numbers are the guests that it hosts.
-`user` is the login of who acts for the member; it is shown if they are in the room.
+`user` is the login of who acts for the member; it is shown if they are in the room. Their removal revokes
+the guests' links and the offers that they have created.
 """
 
 from __future__ import annotations
@@ -110,6 +111,7 @@ class CreateRoom(RpcRequest[RoomInvitation], tag="room.create"):
     """The name of a buyer without a node, who gets a private link."""
     email: str = ""
     """The prospect's address for notifications."""
+    user: str = ""
 
 
 class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action"):
@@ -135,6 +137,7 @@ class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
     email: str = ""
     hide_chat_history: bool = False
     seat: int = 0
+    user: str = ""
 
 
 class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):

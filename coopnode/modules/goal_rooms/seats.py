@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import hashlib
 from base64 import urlsafe_b64encode
+from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
@@ -37,12 +38,19 @@ def find_free_seat(context: NodeContext, room: GoalRoom, seats: range = GUEST_SE
     raise InvalidInputError("No more guests can join this room through this site.")
 
 
-def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "") -> str:
-    """Create and return a guest's token, revoking any previous one."""
+def issue_guest_token(
+    tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "", user: str = ""
+) -> str:
+    """Create and return a guest's token, revoking any previous one. *user* is who invites a new guest."""
     token, ciphertext = create_token(context, _get_encryption_context(room_id, seat))
     previous = tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)
-    is_from_link = previous is not None and previous.is_email_from_link
-    guest = RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email, is_email_from_link=is_from_link)
+    guest = RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email, shown_to=user, email_entered_by=user)
+    if previous is not None:
+        guest = replace(
+            guest,
+            is_email_from_link=previous.is_email_from_link,
+            email_entered_by=previous.email_entered_by if email and email == previous.email else "",
+        )
     tx.table(GoalRoomTable).save_guest(guest)
     return token
 

@@ -60,6 +60,10 @@ class RoomGuestRow:
     """The users who were shown the link, separated by spaces."""
     is_email_from_link: bool = False
     """Whether the address was added later by someone with the link, who may have been one of the staff."""
+    email_entered_by: str = ""
+    """The users who entered the address or could have, separated by spaces."""
+    is_replacement: bool = False
+    """Whether the guest has had another link before."""
 
 
 @StoredIn("room_testimonials", key="key")
@@ -221,18 +225,27 @@ class GoalRoomTable(FeatureTable):
         place = {"room": guest.room_id, "seat": guest.seat}
         self._upsert("room_guests", key, **place, encrypted_token=guest.encrypted_token, email=guest.email)
         self._upsert(
-            "room_link_holders", key, **place, shown_to=guest.shown_to, is_email_from_link=guest.is_email_from_link
+            "room_link_holders",
+            key,
+            **place,
+            shown_to=guest.shown_to,
+            is_email_from_link=guest.is_email_from_link,
+            email_entered_by=guest.email_entered_by,
+            is_replacement=guest.is_replacement,
         )
 
     def _select_guests(self, clauses: str, values: tuple[object, ...] = ()) -> list[RoomGuestRow]:
         rows = self._execute(
-            "SELECT token_hash, room, seat, encrypted_token, email, shown_to, is_email_from_link"
+            "SELECT token_hash, room, seat, encrypted_token, email, coalesce(shown_to, ''), is_email_from_link,"
+            " coalesce(email_entered_by, ''), is_replacement"
             f" FROM room_guests LEFT JOIN room_link_holders USING (token_hash, room, seat) {clauses}",
             values,
         )
         return [
-            RoomGuestRow(token_hash, room_id, seat, encrypted_token, email, shown_to or "", bool(is_from_link))
-            for token_hash, room_id, seat, encrypted_token, email, shown_to, is_from_link in rows
+            RoomGuestRow(
+                token_hash, room_id, seat, encrypted_token, email, shown_to, bool(is_from_link), users, bool(is_new)
+            )
+            for token_hash, room_id, seat, encrypted_token, email, shown_to, is_from_link, users, is_new in rows
         ]
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
@@ -256,10 +269,10 @@ class GoalRoomTable(FeatureTable):
         """Return the guests of all rooms who have given an email address."""
         return self._select_guests("WHERE email <> '' ORDER BY room, seat")
 
-    def list_guests_shown_to(self, username: str) -> list[RoomGuestRow]:
-        """Return the guests of all rooms whose current link a user was shown."""
-        guests = self._select_guests("WHERE shown_to <> '' ORDER BY room, seat")
-        return [guest for guest in guests if username in guest.shown_to.split()]
+    def list_guests_known_to(self, username: str) -> list[RoomGuestRow]:
+        """Return the guests of all rooms whose current link a user was shown, or whose address they could have entered."""
+        guests = self._select_guests("WHERE shown_to <> '' OR email_entered_by <> '' ORDER BY room, seat")
+        return [guest for guest in guests if username in f"{guest.shown_to} {guest.email_entered_by}".split()]
 
     def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
         """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""
@@ -290,6 +303,15 @@ class GoalRoomTable(FeatureTable):
         self._execute(
             "INSERT INTO room_offers (room, key, offer, status) VALUES (?, ?, ?, '')", (room_id, key, offer_id)
         )
+
+    def set_offer_user(self, room_id: bytes, key: bytes, username: str) -> None:
+        """Record which user has made an offer."""
+        self._upsert("room_offer_users", {"room": room_id, "key": key}, username=username)
+
+    def list_offers_by_user(self, username: str) -> list[tuple[bytes, bytes, bytes]]:
+        """Return (room ID, item key, offer ID) for the offers that a user has made."""
+        sql = "SELECT room, key, offer FROM room_offers JOIN room_offer_users USING (room, key) WHERE username = ?"
+        return list(self._execute(f"{sql} ORDER BY room, key", (username,)))
 
     def list_offers(self, room_id: bytes) -> list[tuple[bytes, bytes]]:
         """Return (item key, offer ID) for this member's offers in a room."""
@@ -355,6 +377,7 @@ class GoalRoomTable(FeatureTable):
             "room_guests",
             "room_link_holders",
             "room_offers",
+            "room_offer_users",
             "room_file_parts",
             "room_reminders",
             "rooms",

@@ -4,5 +4,15 @@ CREATE TABLE room_link_holders (
     room BLOB NOT NULL,
     seat INTEGER NOT NULL,
     shown_to TEXT NOT NULL,
-    is_email_from_link INTEGER NOT NULL
+    is_email_from_link INTEGER NOT NULL,
+    email_entered_by TEXT NOT NULL,
+    is_replacement INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The user who made each of this member's offers.
+CREATE TABLE room_offer_users (
+    room BLOB NOT NULL,
+    key BLOB NOT NULL,
+    username TEXT NOT NULL,
+    PRIMARY KEY (room, key)
 ) STRICT, WITHOUT ROWID;

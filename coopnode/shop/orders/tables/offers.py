@@ -41,6 +41,10 @@ class OfferTable(FeatureTable):
         """Record which order has accepted an offer."""
         self._execute("UPDATE offers SET order_thread = ? WHERE id = ?", (order_thread, offer_id))
 
+    def set_expiry(self, offer_id: bytes, until_ms: int) -> None:
+        """Change until when an offer can be ordered."""
+        self._execute("UPDATE offers SET until_ms = ? WHERE id = ?", (until_ms, offer_id))
+
     def delete(self, offer_id: bytes) -> None:
         """Delete an offer."""
         self._execute("DELETE FROM offers WHERE id = ?", (offer_id,))
