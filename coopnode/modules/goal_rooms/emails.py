@@ -58,7 +58,8 @@ def build_notification(
     label = _("Open the room here (do not share this link):")
     email = build_link_notification(context, notice, summary, f"{url}/room/{access_token}", details, link_label=label)
     subscription_id = seats.get_subscription_id(room_id, seat)
-    addressed = guest_email.address_to_guest(tx, context, email, subscription_id, guest.email, url)
+    tag = seats.get_invitation_tag(guest)
+    addressed = guest_email.address_to_guest(tx, context, email, subscription_id, guest.email, url, tag)
     if (
         addressed
         and notice.event_kind == CONSENT_REQUEST_EVENT
@@ -88,7 +89,8 @@ def _write_invitation(tx: Transaction, context: NodeContext, guest: RoomGuestRow
     name = CatalogReader(tx, context).get_member_name(context.member_id)
     goals = [proposal.terms["goal"] for proposal in room.proposals.values() if member in proposal.agreed]
     subscription = identify_subscription(context, seats.get_subscription_id(guest.room_id, guest.seat), guest.email)
-    link = f"{url}{make_link_path(context, EmailLinkPurpose.CONFIRM, subscription)}?invitation=1"
+    path = make_link_path(context, EmailLinkPurpose.CONFIRM, subscription, seats.get_invitation_tag(guest))
+    link = f"{url}{path}?invitation=1"
     sections = [
         EmailSection(
             lines=[_("{name} has set up a private page to plan this with you:", name=name)],

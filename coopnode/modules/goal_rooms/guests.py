@@ -7,6 +7,7 @@ so revokes the old link and emails the guest if possible, so that they notice an
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from coopnode.common.email_addresses import parse_email
@@ -22,7 +23,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.changes import OFFER
 from coopnode.protocol.messaging import messages
 from coopnode.shop.buyers.guests import email_consent
-from coopnode.shop.buyers.guests.email_quotas import hash_address
+from coopnode.shop.buyers.guests.email_quotas import EmailQuotaError, hash_address
 from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
 from coopnode.shop.cart.business_orders import BusinessUserRemoval
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
@@ -151,7 +152,11 @@ def _revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow, use
 
 def _replace_link(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
     token = seats.issue_guest_token(tx, context, room_id, seat, email)
-    if email:
+    if tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(room_id, seat)) is EmailConsent.PENDING:
+        # The invitation has ended with the link.
+        with suppress(EmailQuotaError):
+            request_email_consent(tx, context, room_id, seat, email, "")
+    elif email:
         notifications.queue_notifications(tx, context, room_id, seat, [notifications.RoomNotificationKind.LINK])
     return token
 

@@ -6,6 +6,7 @@ pages disclose.
 
 from __future__ import annotations
 
+import hmac
 from collections.abc import Iterator
 from contextlib import nullcontext
 
@@ -22,7 +23,7 @@ from coopnode.modules.goal_rooms import account_orders, confirmations, forms, gu
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
-from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.registry import get_operation
 from coopnode.node.server.api.catalog import get_site_url
@@ -223,9 +224,12 @@ def _get_room_path(request: web.Request) -> str:
 
 
 @hooks.find_subscription_page.implement
-def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
+def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes, tag: str) -> str | None:
     """Return the room of the guest with this email subscription; see `seats.get_subscription_id`."""
     room_id = subscription_id[:-1]
     seat = subscription_id[-1]
+    guest = tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)
+    if guest is None or not hmac.compare_digest(tag.encode(errors="replace"), seats.get_invitation_tag(guest).encode()):
+        return None
     token = seats.load_guest_token(tx, context, room_id, seat)
     return f"{PATH}/{token}" if token else None

@@ -26,6 +26,7 @@ from coopnode.shop.users.tables.users import UserTable
 from coopnode.shop.users.users import normalize_username
 
 TOKEN_BYTES = 21
+INVITATION_TAG_BYTES = 12
 GUEST_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT)
 STAFF_SEATS = range(FIRST_STAFF_SEAT, 256)
 
@@ -48,6 +49,7 @@ def issue_guest_token(
     if previous is not None:
         guest = replace(
             guest,
+            is_replacement=True,
             is_email_from_link=previous.is_email_from_link,
             email_entered_by=previous.email_entered_by if email and email == previous.email else "",
         )
@@ -99,6 +101,11 @@ def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, v
 def get_subscription_id(room_id: bytes, seat: int) -> bytes:
     """Return the ID of a guest's email subscription."""
     return room_id + bytes([seat])
+
+
+def get_invitation_tag(guest: RoomGuestRow) -> str:
+    """Return what ties an emailed invitation to the guest's current link. The first has none, as in release 0.3."""
+    return guest.token_hash[:INVITATION_TAG_BYTES].hex() if guest.is_replacement else ""
 
 
 def _hash_token(token: str) -> bytes:

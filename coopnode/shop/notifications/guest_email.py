@@ -27,10 +27,12 @@ def address_to_guest(
     subscription_id: bytes,
     address: str,
     url: str,
+    tag: str = "",
 ) -> OutgoingNotification | None:
     """Return an email about a room or report in the current locale, or None if the guest has not consented.
 
-    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent.
+    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent, whose link
+    carries the *tag*.
     """
     is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
     required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
@@ -41,7 +43,7 @@ def address_to_guest(
     subscription = email_consent.identify_subscription(context, subscription_id, address)
     paragraphs = [
         _("This address was entered for a project or report. To get updates, confirm here:"),
-        url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
+        url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription, tag),
     ]
     request = OutgoingNotification(
         notification.notification_id,

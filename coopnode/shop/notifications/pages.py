@@ -44,7 +44,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Ask whether to confirm or unsubscribe."""
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
-            await node.read(_get_private_path, node.context, subscription)
+            await node.read(_get_private_path, node.context, subscription, request.match_info["code"])
             if "invitation" in request.query:
                 return await render(request, "invitation")
         elif await node.read(_is_unconfirmed_checkout, subscription):
@@ -55,7 +55,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Unsubscribe, or confirm the address and redirect to the order, room or report."""
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
-            return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
+            path = await node.write(_confirm, node.context, subscription, request.match_info["code"])
+            return mark_no_store(see_other(path))
         if "only" in request.query:
             await node.run_action(lambda tx: _stop_checkout(tx, node.context, subscription))
         else:
@@ -87,19 +88,20 @@ def _unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubsc
             report_to_sellers(tx, context, checkout_id, is_emailed=False)
 
 
-def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
-    path = _get_private_path(tx, context, subscription)
+def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription, code: str) -> str:
+    path = _get_private_path(tx, context, subscription, code)
     email_consent.confirm_subscription(tx, subscription)
     return path
 
 
-def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
+def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription, code: str) -> str:
     """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
     subscription_id = subscription.subscription_id
     if tx.table(EmailSubscriptionTable).has_address(*subscription):  # The shop may have corrected a mistyped one.
         if token := order_notifications.get_access_token(tx, context, subscription_id):  # a link sent by 0.3
             return f"/order/{token}"
-        if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):
+        paths = find_subscription_page.run_with_disabled(tx, context, subscription_id, email_consent.get_link_tag(code))
+        if path := next(filter(None, paths), None):
             return path
         if tx.table(ListingReportTable).get(subscription_id) is not None:
             return f"/report/{reports.make_token(context, subscription_id)}"

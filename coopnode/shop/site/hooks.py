@@ -25,5 +25,5 @@ def page_frame(tx: Transaction, page: PanelPage, referral: StorefrontReferral) -
 
 
 @Hook
-def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
-    """Return the private path to which a guest is sent after confirming their email address."""
+def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes, tag: str) -> str | None:
+    """Return the private path to which a guest is sent after confirming their address by a link with this *tag*."""

@@ -90,9 +90,14 @@ def purge_expired(tx: Transaction, now_ms: int) -> None:
     tx.table(EmailSubscriptionTable).delete_expired(now_ms - DAY_MS, now_ms)
 
 
-def make_link_path(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:
-    """Return the URL path of a link in an email. It ends in an authenticated code."""
-    code = _make_code(context, purpose, subscription)
+def make_link_path(
+    context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription, tag: str = ""
+) -> str:
+    """Return the URL path of a link in an email. It ends in an authenticated code.
+
+    A link that confirms can carry a *tag*, which `find_subscription_page` checks so that the link can be revoked.
+    """
+    code = _make_code(context, purpose, subscription) + (_TAG_SEPARATOR + tag if tag else "")
     return f"/email/{purpose}/{_add_tag(context, code) if purpose is EmailLinkPurpose.UNSUBSCRIBE else code}"
 
 
@@ -107,6 +112,11 @@ def verify_link_code(context: NodeContext, purpose: EmailLinkPurpose, code: str)
     if not hmac.compare_digest(_make_code(context, purpose, subscription).encode(), code.encode(errors="replace")):
         raise NotFoundError("This link is invalid or has expired.")
     return subscription
+
+
+def get_link_tag(code: str) -> str:
+    """Return the unverified tag in a link's code, or ""."""
+    return code.partition(_TAG_SEPARATOR)[2]
 
 
 def _add_tag(context: NodeContext, code: str) -> str:
