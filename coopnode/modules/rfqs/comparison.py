@@ -10,7 +10,7 @@ from coopnode.common.units import BaseUnit
 from coopnode.modules.rfqs.item_text import ItemParts, split_item
 from coopnode.modules.rfqs.rpc_schemas import RfqAnswer
 from coopnode.modules.shopping.parser.parse import parse_line
-from coopnode.node.catalog.unit_prices import get_listing_amount, get_pack_amount, parse_title_amount
+from coopnode.node.catalog.unit_prices import get_listing_amount, get_measure_unit, get_pack_amount, parse_title_amount
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
@@ -46,7 +46,7 @@ class NeededQuantity(NamedTuple):
 
     quantity: Fraction
     is_certain: bool = True
-    """False if a measure was requested and the product does not state its size."""
+    """False if a measure was requested and the product does not state its size, or pieces and it is sold by measure."""
 
 
 def truncate_title(text: str) -> str:
@@ -75,19 +75,24 @@ def compute_needed_quantity(item: RequestedItem, line: QuoteLine) -> NeededQuant
         if size is not None and size[0] is unit and size[1]:
             return NeededQuantity(round(Fraction(wanted_micro, size[1]), 3))
     if unit is BaseUnit.PIECE:
-        return NeededQuantity(Fraction(wanted_micro, _MICRO))
+        return NeededQuantity(Fraction(wanted_micro, _MICRO), is_certain=not get_measure_unit(line))
     return NeededQuantity(max(count, Fraction(wanted_micro, _MICRO)), is_certain=False)
 
 
 def mark_lowest(answers: Sequence[RfqAnswer]) -> None:
-    """Mark the cheapest of several open quotes that cover the whole request. Pickup does not compete with delivery."""
-    complete = [
-        (answer, answer.quote)
-        for answer in answers
-        if answer.status == "quoted" and answer.quote and answer.quote.is_complete
-    ]
-    alike = [(answer, quote) for answer, quote in complete if quote.net_shipping is not None] or complete
-    if len(alike) > 1 and len({quote.total.currency for _answer, quote in alike}) == 1:
-        lowest_minor = min(quote.total.minor for _answer, quote in alike)
-        for answer, quote in alike:
-            answer.is_lowest = quote.total.minor == lowest_minor
+    """Mark the cheapest of several open quotes that cover the whole request.
+
+    Quotes compete only in one currency, and pickup not with delivery. Of such groups, the largest with delivery counts,
+    or else the largest, so that a single unlike quote changes nothing.
+    """
+    groups: dict[tuple[bool, str], list[tuple[RfqAnswer, int]]] = {}
+    for answer in answers:
+        if answer.status == "quoted" and (quote := answer.quote) and quote.is_complete:
+            is_shipped = quote.net_shipping is not None
+            groups.setdefault((is_shipped, quote.total.currency), []).append((answer, quote.total.minor))
+    contested = [key for key, group in groups.items() if len(group) > 1]
+    if contested:
+        alike = groups[max(contested, key=lambda key: (key[0], len(groups[key])))]
+        lowest_minor = min(total_minor for _answer, total_minor in alike)
+        for answer, total_minor in alike:
+            answer.is_lowest = total_minor == lowest_minor

@@ -32,7 +32,7 @@ class OfferedItem(Struct):
     net_amount: PriceSchema
     """Without tax, so that gross and net prices can be compared. Includes any deposit."""
     covered_percent: int | None = 100
-    """How much of the requested amount it is; None if it may be less, and the product does not state its size."""
+    """How much of the requested amount it is; None if the product's size or unit does not allow a comparison."""
     comparable_amount: PriceSchema | None = None
     """If it is more or less than requested, what the requested amount would cost at this net price."""
     weight_tolerance_bp: int = 0

@@ -188,11 +188,11 @@ def build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]
         )
         needed = comparison.compute_needed_quantity(requested[position], line.quoted)
         share = Fraction(line.quantity) / needed.quantity if needed.quantity else Fraction(1)
-        if needed.is_certain and share != 1:
+        if not needed.is_certain:
+            item.covered_percent = None
+        elif share != 1:
             item.covered_percent = min(floor(100 * share), MAX_COVERED_PERCENT)
             item.comparable_amount = PriceSchema.from_minor(min(round(net_minor / share), MAX_PRICE_MINOR), currency)
-        elif share < 1:
-            item.covered_percent = None
         items[position] = item
     days = get_quoted_days(quote, 0)
     shipping = quote["shipping_methods"][0]

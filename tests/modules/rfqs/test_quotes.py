@@ -9,9 +9,9 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.rfqs import company_requests, forms, operations
-from coopnode.modules.rfqs.comparison import RequestedItem, compute_needed_quantity
+from coopnode.modules.rfqs.comparison import RequestedItem, compute_needed_quantity, mark_lowest
 from coopnode.modules.rfqs.item_text import split_item
-from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, SendRfq
+from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, RfqAnswer, SendRfq
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import stock_ledger
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
@@ -210,3 +210,37 @@ def test_seller_sees_the_total_that_the_buyer_compares(env: CompanyEnvironment) 
     sale = env.shop.view_order("anna", answer.order)
     assert sale["shipping_method"]["fee"]["minor"] > 0
     assert sale["total"]["minor"] == answer.quote.total.minor
+
+
+@pytest.mark.parametrize(
+    ("description", "product", "quantity"),
+    [
+        ("200 kg rye", {}, "200"),
+        ("200 kg rye", {}, "300"),
+        ("200 l oil", {"unit": "KGM"}, "200"),
+        ("200 bolts", {"unit": "GRM"}, "200"),
+    ],
+)
+def test_amount_that_cannot_be_compared_gets_no_badge(
+    env: CompanyEnvironment, description: str, product: dict[str, str], quantity: str
+) -> None:
+    listing = {"title": "Goods", "price_minor": 10, "currency": "EUR", "tax_bp": 700, "tax_included": True}
+    run(env.shop, AddListing, sku="small", listing=listing | product, quantity_milli=500_000)
+    ask(env, description)
+    quote(env, "anna", {"item": 1, "sku": "small", "unit_price": "0.10", "quantity": quantity})
+    quote(env, "cleo", {"item": 1, "sku": "", "unit_price": "1", "tax_rate": "7"}, currency="EUR")
+    answer = get_request(env)["answers"][0]
+    assert (answer["quote"]["items"][0]["covered_percent"], answer["is_lowest"]) == (None, False)
+
+
+@pytest.mark.parametrize("terms", [{"currency": "USD"}, {"currency": "EUR", "shipping_fee": "0"}])
+def test_one_unlike_quote_does_not_remove_the_badge(env: CompanyEnvironment, terms: dict[str, str]) -> None:
+    line = {"item": 1, "sku": "", "unit_price": "1", "tax_rate": "7"}
+    ask(env, "200 kg rye", shipping_address=ADDRESS)
+    quote(env, "anna", line, currency="EUR")
+    quote(env, "cleo", line | {"unit_price": "2"}, currency="EUR")
+    dearer = get_request(env)["answers"][1]
+    quote(env, "cleo", line, **terms)
+    answers = msgspec.convert([*get_request(env)["answers"], dearer], list[RfqAnswer])
+    mark_lowest(answers)
+    assert [answer.is_lowest for answer in answers] == [True, False, False]
