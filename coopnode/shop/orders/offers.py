@@ -173,6 +173,22 @@ def is_negotiated(order: OrderState) -> bool:
     return not {"offer", "rfq"}.isdisjoint(order.request or {})
 
 
+def is_expected_country(terms: SellerTerms, order: OrderState) -> bool:
+    """Return False if an offer's shipping fee is claimed for a country that the seller could not have had in mind.
+
+    They expect their own country, those of their shipping methods, and the one that a request for quotation named.
+    """
+    country = (order.request or {}).get("country")
+    if not country or not is_negotiated(order) or (order.shipping_method or {}).get("kind") != events.ShippingKind.SHIP:
+        return True
+    expected = {code for method in terms.list_shipping_methods() for code in method.countries}
+    if home := terms.get_profile().get("country"):
+        expected.add(home)
+    first_request = order.history[0].body
+    is_named = "rfq" in first_request and first_request.get("country") == country
+    return is_named or not expected or country in expected
+
+
 def _find_row(tx: Transaction, order: OrderState) -> OfferRow | None:
     request = order.request or {}
     if "offer" in request:

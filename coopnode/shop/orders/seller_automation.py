@@ -143,7 +143,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
     elif not can_hold or joint.require_funds.run_until_result(mailbox.tx, context, order):
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
-    elif not is_near and not is_entered_by_seller(order):
+    elif not (is_near and offers.is_expected_country(terms, order)) and not is_entered_by_seller(order):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
     elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
