@@ -270,7 +270,7 @@ class GoalRoomTable(FeatureTable):
         return self._select_guests("WHERE email <> '' ORDER BY room, seat")
 
     def list_guests_known_to(self, username: str) -> list[RoomGuestRow]:
-        """Return the guests of all rooms whose current link a user was shown, or whose address they could have entered."""
+        """Return the guests whose current link a user was shown, or whose address they could have entered."""
         guests = self._select_guests("WHERE shown_to <> '' OR email_entered_by <> '' ORDER BY room, seat")
         return [guest for guest in guests if username in f"{guest.shown_to} {guest.email_entered_by}".split()]
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from decimal import Decimal
+from typing import cast
 
 import msgspec
 
@@ -184,7 +185,7 @@ def is_expected_country(terms: SellerTerms, order: OrderState) -> bool:
     expected = {code for method in terms.list_shipping_methods() for code in method.countries}
     if home := terms.get_profile().get("country"):
         expected.add(home)
-    first_request = order.history[0].body
+    first_request = cast("RequestBody", order.history[0].body)
     is_named = "rfq" in first_request and first_request.get("country") == country
     return is_named or not expected or country in expected
 

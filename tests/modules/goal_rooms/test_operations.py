@@ -11,7 +11,6 @@ from coopnode.modules.goal_rooms import views as room_views
 from coopnode.modules.goal_rooms import what_if_tables
 from coopnode.modules.goal_rooms.rpc_schemas import RemoveRoom
 from coopnode.modules.goal_rooms.service import DecodedRoomEntry
-from coopnode.node.catalog.queries import CatalogReader
 from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.messaging import messages
 from tests.modules.goal_rooms.raw_entries import get_tips, send_entries
@@ -78,21 +77,13 @@ def test_removed_sellers_decline_no_longer_blocks_a_proposal(room_env: RoomEnvir
     assert room_env.view_room("solar", room)["pending_actions"] == ["sign"]
 
 
-def test_duplicate_participant_names_are_disambiguated(
-    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Otherwise a member could impersonate the buyer by taking the same name."""
-    original_name = CatalogReader.get_member_name
-    heat = room_env.net["heat"].member_id
-    monkeypatch.setattr(
-        CatalogReader,
-        "get_member_name",
-        lambda catalog, member_id: "Bakery" if member_id == heat else original_name(catalog, member_id),
-    )
+def test_duplicate_participant_names_are_disambiguated(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar")
-    room_env.invite("bakery", room, member=heat.hex(), role="seller")
-    names = [participant["name"] for participant in room_env.view_room("solar", room)["participants"]]
-    assert names == ["bakery", "solar", f"Bakery ({heat.hex()[:6]})"]
+    room_env.invite("bakery", room, guest="heat")
+    room_env.invite("bakery", room, member="heat", role="seller")
+    for viewer in ("bakery", "solar"):
+        names = [participant["name"] for participant in room_env.view_room(viewer, room)["participants"]]
+        assert names == ["bakery", "solar", "heat (guest via bakery)", "heat"]
 
 
 def test_room_cannot_be_deleted_while_hosted_guests_use_it(room_env: RoomEnvironment) -> None:

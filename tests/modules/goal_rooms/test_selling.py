@@ -47,7 +47,11 @@ def test_removed_colleague_reads_nothing_more_and_their_work_stays(room_env: Roo
     room_env.perform("bakery", room, "comment", {"text": "Between the two of us"})
     room_env.converge(11)
     view = room_env.view_room("bakery", room)
-    assert [message["author"] for message in view["messages"]] == ["Customer success", "expert", "bakery"]
+    assert [message["author"] for message in view["messages"]] == [
+        "Customer success (guest via solar)",
+        "expert",
+        "bakery",
+    ]
     assert [(item["assignee"], item["response"]) for item in view["commitments"]] == [("solar", "accepted")] * 2
     assert not room_env.has_text_on_disk("expert", "Between the two of us")
     with pytest.raises(NodeError, match="no longer in this room"):
@@ -180,7 +184,8 @@ def test_staff_take_over_and_make_offers_under_their_own_name(room_env: RoomEnvi
     withdrawn, key = (act_as_ben(room_env, room, "add_offer", lines=["Advice: 100 EUR"])["key"] for _ in range(2))
     room_env.perform("solar", room, "remove_item", {"key": withdrawn})
     view = room_env.perform("bakery", room, "accept_offer", {"key": key, "total": "100 EUR"})
-    assert ([offer["author"] for offer in view["offers"]], view["tasks"][0]["assignee"]) == (["ben"], "ben")
+    ben = "ben (staff of solar)"
+    assert ([offer["author"] for offer in view["offers"]], view["tasks"][0]["assignee"]) == ([ben], ben)
     assert get_sale(room_env, room)["status"] == "accepted"
     room_env.perform("bakery", room, "propose", {"goal": "More"})
     assert act_as_ben(room_env, room, "agree")["terms"]["goal"] == "More"

@@ -40,7 +40,7 @@ def room() -> None:
 )
 @click.argument("title")
 @click.option("--invite", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
-@click.option("--name", hidden=True, expose_value=False, help="Ignored; accepted for scripts written for 0.3.")
+@click.option("--name", expose_value=False, help="Ignored: you appear under your trading name.")
 @click.option("--prospect", default="", metavar="NAME", help="Open the room as a seller, for a buyer without a node.")
 @click.option("--email", default="", help="With --prospect: their address for notifications.")
 @click.option("--buyer", default="", metavar="MEMBER", help="Open the room as a seller, for this member.")
