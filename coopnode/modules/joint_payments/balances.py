@@ -79,10 +79,12 @@ class CollectingBalances:
         funded = fund_statements(run, {}).get((account.seller, account.currency))
         if funded is None:
             return unreported_minor
+        unpaid_minor = funded.unpaid_claims.get(account.collector, 0)
+        outstanding_minor = funded.statement.outstanding_minor
+        if outstanding_minor > 0:  # What other debtors have not paid in is not this collector's.
+            outstanding_minor = max(0, outstanding_minor - (sum(funded.unpaid_claims.values()) - unpaid_minor))
         # The seller's statement can be settled by a set-off although the collector has paid nothing.
-        if unpaid_minor := funded.unpaid_claims.get(account.collector):
-            return max(unpaid_minor, funded.statement.outstanding_minor) + unreported_minor
-        return funded.statement.outstanding_minor + unreported_minor
+        return (max(unpaid_minor, outstanding_minor) if unpaid_minor else outstanding_minor) + unreported_minor
 
     @cached_property
     def _settlements(self) -> list[JournalEntry]:

@@ -928,3 +928,16 @@ def test_seller_cannot_reverse_what_the_collector_has_received(coop: CollectingC
     coop.import_transfer(cart, 2_380)
     with pytest.raises(InvalidInputError, match="cannot be taken back"):
         report_cash(coop, cart.orders["anna"], -1_190)
+
+
+def test_another_debtors_default_is_not_the_collectors_debt(coop: CollectingCoop) -> None:
+    set_policy(coop.env.net, "central_billing", "yes")
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    limit = {"max_total_minor": 1_190, "currency": "EUR", "shipping_method": "pick-up"}
+    order = coop.run("cara", BuyItems, member="anna", items=[["PAN", 1]], customer=CUSTOMER, price_limit=limit)["id"]
+    coop.env.send_event("anna", order, "shipment", status="ready")
+    coop.env.send_event("cara", order, "receive")
+    publish_all_accounts(coop.env.post)
+    coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
+    assert coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")["withheld"]["minor"] == 1_190
+    assert coop.get_debt("anna") == 0
