@@ -155,10 +155,6 @@ async def test_one_payment_for_three_shops(page: Page, network: ShopNetwork, mon
     sales = [await wait_for_sale(shop, "paid") for shop in network.nodes]
 
     await hardware.node.execute(SubmitOrderAction(order=sales[1], action="cancel", data={"lines": [[1, 1]]}))
-    await log_in_seller(page, hardware)
-    await page.goto(f"{hardware.url}/admin/orders/{sales[1]}")
-    await check_page(page, "joint-approve-refund")
-    await page.get_by_role("button", name="Refund", exact=True).click()
     await wait_for(mill, schemas.GetJointPayment(reference), lambda view: view.joint.balance_due.minor == -1_071)
     assert any("Refund due: €10.71" in get_text(email) for email in await take_emails(mill))
     await verify_license(page, pay_url, hardware)

@@ -38,9 +38,9 @@ def sell_together(coop: Coop) -> None:
     check()
 
     order = first.orders[-1]
-    order_id = trade.find_answered(seller, order)
-    seller.call("order.submit_action", order=order_id, action="cancel", data={"lines": [[0, 1]]})
-    seller.call("order.submit_action", order=order_id, action="refund")
+    seller.call(
+        "order.submit_action", order=trade.find_answered(seller, order), action="cancel", data={"lines": [[0, 1]]}
+    )
     order.quantity -= 1
     order.refunded_minor = PRICE_MINOR
     _clear_balance(coop, first)

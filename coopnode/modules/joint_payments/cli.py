@@ -61,6 +61,8 @@ def _print_payment(view: schemas.JointPaymentView) -> None:
     output.print_line(f"Paid: {view.joint.paid.text}. Balance: {balance.text}{remark}.")
     for held in view.joint.payment.other_currencies:
         output.print_line(f"{held.text} is due back. Record that with `refund --currency {held.currency}`.")
+    if view.joint.pending_refund.minor:
+        output.print_line(f"A refund of {view.joint.pending_refund.text} awaits its seller's approval.")
     output.print_lines(view.advances)
     if view.follow_up:
         output.print_line(view.follow_up)

@@ -11,11 +11,13 @@ from coopnode.modules.joint_payments import licenses
 from coopnode.modules.joint_payments.balances import CollectingBalances
 from coopnode.modules.joint_payments.receipts import get_paid_ms, iter_debt_changes
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
+from coopnode.node.catalog.absences import load_absences
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import to_month
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
-from coopnode.protocol.orders.bodies import EventBody, QuotedPayment
+from coopnode.protocol.orders.bodies import QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
@@ -81,7 +83,7 @@ def require_funds(tx: Transaction, context: NodeContext, order: OrderState) -> b
 
 @hooks.take_over_sale.implement
 def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
-    """Repeat the next receipt as a payment, from which invoices, emails and books follow as usual."""
+    """Repeat the next receipt as a payment, from which invoices, emails and books follow, or refund a surplus."""
     order = local.order
     if not order.receipt_minor:
         return False
@@ -95,23 +97,33 @@ def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
         )
         with suppress(InvalidInputError):  # The thread is full. The receipt counts anyway.
             recording.record_payment(local.mailbox, local.thread_id, payment, order)
-            _refund_excess(local, amount_minor)
+            # It may have crossed a cancellation. Kept, such receipts would get around the license's limit.
+            _refund_surplus(local, recording.load_sale(tx, local.mailbox.context, local.thread_id), amount_minor)
             return True
+    return order.balance_due_minor < 0 and _refund_surplus(local, order, _get_held_minor(tx, local))
+
+
+def _get_held_minor(tx: Transaction, local: hooks.LocalOrder) -> int:
+    """Return how much the collector can be relied on to pay out. For the rest, the seller chooses who pays."""
+    context = local.mailbox.context
+    collector = get_party_member_id(local.order.buyer)
+    if collector == context.member_id:
+        return local.order.collected_minor
+    if collector not in context.require_state().current or collector in load_absences(tx, context):
+        return 0
+    month = to_month(context.env.now_ms())
+    return sum(change.amount_minor for change in iter_debt_changes(local.order) if to_month(change.billed_ms) == month)
+
+
+def _refund_surplus(local: hooks.LocalOrder, order: OrderState, max_minor: int) -> bool:
+    """Have the collector pay back what the order does not need, once its prices are settled. Return whether so."""
+    amount_minor = min(max_minor, order.collected_minor, -order.balance_due_minor)
+    if amount_minor <= 0 or order.pending_amendment or reprice_after_cancellation(local.mailbox, order):
+        return False
+    # With an ID, it counts once even if it is sent again after a restore.
+    refund = recording.ReportedTransaction(
+        f"surplus:{order.returned_minor}", amount_minor, order.currency, status.get_collector_method(order)
+    )
+    with suppress(InvalidInputError):  # The thread is full.
+        return recording.record_refund(local.mailbox, local.thread_id, refund, keep_price=True)
     return False
-
-
-def _refund_excess(local: hooks.LocalOrder, received_minor: int) -> None:
-    """Give back what the order does not need of a receipt, which may have crossed a cancellation.
-
-    Otherwise receipts for canceled orders would get around the license's limit.
-    """
-    order = recording.load_sale(local.mailbox.tx, local.mailbox.context, local.thread_id)
-    amount_minor = min(received_minor, order.collected_minor, -order.balance_due_minor)
-    if amount_minor <= 0 or reprice_after_cancellation(local.mailbox, order):
-        return
-    body: EventBody = {
-        "event": OrderEventKind.REFUND.value,
-        "amount_minor": amount_minor,
-        "method": status.get_collector_method(order),
-    }
-    recording.send_seller_event(local.mailbox, order, body)

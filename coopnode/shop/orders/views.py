@@ -108,6 +108,9 @@ def build_order_view(
     payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
     if side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order):
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
+    joint_payment = _build_joint_payment(mailbox.tx, mailbox.context, order, catalog)
+    if payment.status == "refunded" and order.returned_minor and joint_payment and joint_payment.balance_due.minor < 0:
+        payment = replace(payment, status="refund_due")  # It is approved, but the collector has yet to pay it.
     collector_id = limit.collector_id if limit else loading.get_carrier_id(order)
     method = order.shipping_method
     if side is OrderSide.SELLER and order.status is transitions.QUOTED and "rfq" in request and order.quote:
@@ -169,7 +172,7 @@ def build_order_view(
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(get_balance_minor(order), currency),
         payment=payment,
-        joint_payment=_build_joint_payment(mailbox.tx, mailbox.context, order, catalog),
+        joint_payment=joint_payment,
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),

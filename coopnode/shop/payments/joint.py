@@ -43,6 +43,11 @@ def get_pending_refund_minor(tx: Transaction, payment: OrderState) -> int:
     return sum(min(order.collected_minor, max(0, -status.get_balance_minor(order))) for order in orders)
 
 
+def has_unpaid_order(tx: Transaction, payment: OrderState) -> bool:
+    """Return whether any placed order of a joint payment lacks money."""
+    return any(status.get_balance_minor(order) > 0 for order in _load_collected_orders(tx, payment))
+
+
 def _load_collected_orders(tx: Transaction, payment: OrderState) -> list[OrderState]:
     orders = (reduce_thread(load_thread(tx, bytes.fromhex(line.quoted["sku"]))) for line in payment.lines)
     return [order for order in orders if order and order.is_collected]

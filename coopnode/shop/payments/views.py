@@ -64,6 +64,10 @@ def build_joint_payment_view(
     """Return a joint payment with instructions for paying the rest."""
     view = build_payment_view(payment, now_ms)
     due_ms = joint.get_due_ms(tx, payment)
+    pending_minor = joint.get_pending_refund_minor(tx, payment)
+    if 0 < payment.balance_due_minor <= pending_minor and not joint.has_unpaid_order(tx, payment):
+        # The collector has paid a refund before its seller approved it. The buyer owes nothing.
+        view = replace(view, status="paid", amount_due=None, account=None, url="", link_status="")
     return schemas.JointPaymentSchema(
         id=payment.history[0].message.thread_id.hex(),
         member_name=collector_name,
@@ -73,7 +77,7 @@ def build_joint_payment_view(
             max(0, payment.reported_paid_minor - payment.refunded_minor), payment.currency
         ),
         balance_due=PriceSchema.from_minor(payment.balance_due_minor, payment.currency),
-        pending_refund=PriceSchema.from_minor(joint.get_pending_refund_minor(tx, payment), payment.currency),
+        pending_refund=PriceSchema.from_minor(pending_minor, payment.currency),
         payment=replace(view, due_ms=due_ms, status=status.mark_overdue(view.status, due_ms, now_ms)),
     )
 

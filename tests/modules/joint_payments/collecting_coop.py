@@ -93,9 +93,9 @@ class CollectingCoop(TradingYear):
         self.env.post.execute("bert", lambda tx, context: bank.import_statements(tx, context, request))
 
     def cancel_and_refund(self, seller: str, cart: JointCart, **fields: Any) -> None:
-        """Let a seller cancel their order, or the `lines` of it, and approve the refund."""
-        self.env.send_event(seller, cart.orders[seller], "cancel", **fields)
-        self.env.send_event(seller, cart.orders[seller], "refund")
+        """Let a seller cancel their order, or the `lines` of it, and approve the refund if their node has not."""
+        if self.env.send_event(seller, cart.orders[seller], "cancel", **fields)["next_action"] == "refund":
+            self.env.send_event(seller, cart.orders[seller], "refund")
 
     def get_balance(self, cart: JointCart) -> int:
         return int(self.run("bert", schemas.GetJointPayment, reference=cart.reference)["joint"]["balance_due"]["minor"])

@@ -141,9 +141,8 @@ def test_erasure_becomes_each_sellers_task_once_goods_and_money_are_settled(coop
     erase(coop, cart)
     assert list_asked() == ["anna"]
     coop.env.send_event("bert", cart.orders["bert"], "shipment", status="shipped")
-    coop.env.send_event("cara", cart.orders["cara"], "cancel")
     assert list_asked() == ["anna", "bert"]
-    coop.env.send_event("cara", cart.orders["cara"], "refund")
+    coop.env.send_event("cara", cart.orders["cara"], "cancel")
     assert list_asked() == ["anna", "bert", "cara"]
     for name, thread_id in cart.orders.items():
         coop.run(name, EraseCustomerData, order=thread_id)
@@ -164,7 +163,6 @@ def test_buyer_who_also_pays_the_seller_gets_it_back_from_the_collector(coop: Co
     cart = coop.check_out(anna=1, cara=1)
     coop.import_transfer(cart, 2_380)
     coop.env.send_event("anna", cart.orders["anna"], "confirm_payment", amount_minor=1_190, method="cash")
-    coop.env.send_event("anna", cart.orders["anna"], "refund")
     coop.import_transfer(cart, -1_190)
     assert (coop.list_statuses(cart), coop.get_balance(cart), coop.get_debt("anna")) == (["paid"] * 2, 0, 0)
 
@@ -396,9 +394,7 @@ def test_money_that_was_due_back_pays_an_order_only_with_consent(
     if cause == "refund":
         coop.import_transfer(cart, 3_570)
     report_cash(coop, order, 1_190)
-    if cause == "refund":
-        coop.env.send_event("anna", order, "refund")
-    else:
+    if cause == "overpayment":
         coop.import_transfer(cart, 3_570)
     assert coop.get_balance(cart) == -1_190
     report_cash(coop, order, -1_190)
@@ -420,6 +416,7 @@ def test_order_is_refunded_only_once(coop: CollectingCoop, first: dict[str, str]
     cart = coop.check_out(anna=1, bert=1)
     order = cart.orders["anna"]
     coop.import_transfer(cart, 2_380)
+    set_time(coop.env, "2028-01-05T09:00Z")
     assert coop.env.send_event("anna", order, "cancel")["next_action"] == "refund"
     assert coop.get_balance(cart) == 0
     with pytest.raises(InvalidInputError, match="would be due back"):
@@ -429,7 +426,8 @@ def test_order_is_refunded_only_once(coop: CollectingCoop, first: dict[str, str]
         coop.env.send_event("anna", order, "refund", amount_minor=1_190, **second)
     debt_minor = 1_190 if first else 0
     assert (coop.get_debt("anna"), coop.get_balance(cart)) == (debt_minor, debt_minor - 1_190)
-    books = coop.ask_hledger("anna", "2027-12")
+    publish_all_accounts(coop.env.post)
+    books = coop.ask_hledger("anna", "2027-12-01..2028-01-31")
     assert (books["Assets:Co-op clearing account"], books["Assets:Accounts receivable"]) == (debt_minor, 0)
 
 
@@ -498,7 +496,6 @@ def test_refund_waits_for_the_sellers_answer(coop: CollectingCoop, kind: OrderEv
         coop.env.send_event("anna", cart.orders["anna"], "shipment")
     coop.switch_on("anna")
     if not has_shipped:
-        coop.env.send_event("anna", cart.orders["anna"], "refund")
         coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 1_190 if has_shipped else 0)
 
@@ -782,6 +779,7 @@ def test_collectors_goodwill_refund_of_their_own_order_counts_once(coop: Collect
 async def test_refund_that_is_due_does_not_hold_up_the_rest_of_the_order(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
     coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
     async with serve_member(coop.env.net, "anna") as node:
         admin = await log_in_admin(node)
@@ -866,6 +864,7 @@ def test_refund_goes_the_way_of_a_direct_payment_and_is_final_through_the_collec
 def test_buyer_sees_a_refund_that_awaits_its_sellers_approval(coop: CollectingCoop) -> None:
     cart = coop.check_out(anna=2, bert=1)
     coop.import_transfer(cart, 3_000)
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="23.80")
     coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 1]])
     joint = coop.view_as_buyer(cart.token)[0].joint_payment
     assert (joint.balance_due.minor, joint.pending_refund.minor) == (570, 1_190)
@@ -941,3 +940,34 @@ def test_another_debtors_default_is_not_the_collectors_debt(coop: CollectingCoop
     coop.run("cara", MarkStatementPaid, member="bert", period="2027-12")
     assert coop.run("cara", MarkStatementPaid, member="anna", period="2027-12")["withheld"]["minor"] == 1_190
     assert coop.get_debt("anna") == 0
+
+
+@pytest.mark.parametrize("name", ["anna", "bert"])
+def test_buyers_cancellation_is_refunded_in_one_step(coop: CollectingCoop, name: str) -> None:
+    cart = coop.check_out(**{name: 1}, cara=1)
+    coop.import_transfer(cart, 2_380)
+    send_as_buyer(coop, cart, cart.orders[name], OrderEventKind.CANCEL)
+    assert coop.env.view_order(name, cart.orders[name])["next_action"] == ""
+    assert (coop.view_as_buyer(cart.token)[0].payment.status, coop.get_balance(cart)) == ("refund_due", -1_190)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
+    assert (coop.view_as_buyer(cart.token)[0].payment.status, coop.get_balance(cart)) == ("refunded", 0)
+    with pytest.raises(InvalidInputError):
+        coop.env.send_event(name, cart.orders[name], "refund", amount_minor=1_190, method="transfer")
+
+
+def test_no_refund_is_left_to_a_collector_who_is_away(coop: CollectingCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    monkeypatch.setattr(seller, "load_absences", lambda *_: {coop.env.net["bert"].member_id})
+    assert coop.env.send_event("anna", cart.orders["anna"], "cancel")["next_action"] == "refund"
+
+
+def test_buyer_is_not_asked_for_a_refund_that_was_paid_early(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    coop.env.net.offline.add("anna")
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.CANCEL)
+    coop.run("bert", schemas.RefundJointPayment, reference=cart.reference, amount="11.90")
+    assert coop.view_as_buyer(cart.token)[0].joint_payment.payment.amount_due is None
+    coop.switch_on("anna")
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 0)

@@ -42,7 +42,6 @@ def test_guest_leaves_room_for_the_receipt_of_a_refund(coop: CollectingCoop, mon
         with pytest.raises(InvalidInputError, match="too often"):
             submit(coop, cart, "anna", action, lines=[[0, 1]])
     submit(coop, cart, "anna", "withdraw")
-    coop.env.send_event("anna", cart.orders["anna"], "refund")
     coop.run("bert", schemas.RefundJointPayment, reference=cart.reference)
     assert (coop.get_debt("anna"), coop.get_balance(cart)) == (0, 0)
 
@@ -76,12 +75,8 @@ def test_guest_cannot_take_an_order_out_of_the_payment(
         coop.import_transfer(cart, paid_minor)
     for _ in range(3):
         submit(coop, cart, "anna", action, lines=[[0, 1]])
-    if paid_minor:
-        coop.env.send_event("anna", cart.orders["anna"], "refund")
     assert coop.get_balance(cart) == 3 * PAN_MINOR - paid_minor
     with pytest.raises(InvalidInputError, match="too often"):
         submit(coop, cart, "bert", action, lines=[[0, 1]])
     submit(coop, cart, "bert", action)
-    if paid_minor:
-        coop.env.send_event("bert", cart.orders["bert"], "refund")
     assert coop.get_balance(cart) == PAN_MINOR - paid_minor
