@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from decimal import Decimal
+from typing import Final
 
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -15,7 +16,9 @@ from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.bodies import EventBody, LinePrice
 from coopnode.protocol.orders.models import OrderAmendment, OrderLine, OrderState, replace_price
 from coopnode.protocol.orders.quantities import check_deposits
-from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
+from coopnode.protocol.orders.totals import BP_SCALE, compute_line_amount, is_deposit, is_tax_included
+
+DISCOUNT_AMOUNT_FIELDS: Final = ("allowance_minor", "markdown_minor")
 
 
 def apply_amendment(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
@@ -79,11 +82,29 @@ def needs_consent(order: OrderState, amended: OrderState) -> bool:
     return (
         len(amended.lines) > len(order.lines)
         or any(
-            is_price_raised(before.quoted, after.quoted)
+            (is_price_raised(before.quoted, after.quoted) and not keeps_fixed_discount(order, number, after))
             or (not is_deposit(before.quoted) and after.supplied > get_max_quantity(before))
-            for before, after in zip(order.lines, amended.lines, strict=True)
+            for number, (before, after) in enumerate(zip(order.lines, amended.lines, strict=True))
         )
         or amended.total.total_minor > replace(amended, shipping_method=order.shipping_method).total.total_minor
+    )
+
+
+def keeps_fixed_discount(order: OrderState, number: int, after: OrderLine) -> bool:
+    """Return whether a changed line spreads the quote's fixed discount over a higher weight, without reducing it."""
+    quote = order.quote or {}
+    before = order.lines[number]
+    if not quote.get("fixed_discount") or number >= len(quote["lines"]) or after.supplied <= before.supplied:
+        return False
+    if decode_decimal(after.quoted["unit_price_minor"]) > decode_decimal(before.quoted["unit_price_minor"]):
+        return False
+    quoted = quote["lines"][number]
+    # Without the quote as a floor, weighing down and up again could wear the discount away.
+    agreed = min(decode_decimal(quoted["quantity"]), before.ordered - before.canceled)
+    return all(
+        compute_line_amount(after.quoted, after.supplied, name) >= compute_line_amount(line, quantity, name)
+        for name in DISCOUNT_AMOUNT_FIELDS
+        for line, quantity in ((before.quoted, before.supplied), (quoted, agreed))
     )
 
 

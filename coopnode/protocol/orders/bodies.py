@@ -233,6 +233,7 @@ class QuoteBody(TypedDict, total=False):
     discount_code: str
     emails_payment_details: bool
     export: bool
+    fixed_discount: bool
     fee_bp: int
     fee_payer: bytes
     legal: Rows

@@ -387,6 +387,7 @@ EVENT_SCHEMAS: dict[
             "commission": _COMMISSION,
             "delivery_dates": validation.array(_METHOD_DATES, 1, MAX_SHIPPING_METHODS),  # the days still available
             "discount_code": _SHORT_TEXT,  # the code that the lines' allowances come from
+            "fixed_discount": validation.boolean,  # they do not grow with a final weight
             "export": validation.boolean,  # tax-free because the goods leave the seller's tax area
             "fee_bp": _BP,  # the co-op's fee as voted at `block`, paid by the seller
             "fee_payer": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share

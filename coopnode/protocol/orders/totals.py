@@ -327,7 +327,7 @@ def compute_line_amount(
     price_field: Literal["unit_price_minor", "allowance_minor", "markdown_minor"] = "unit_price_minor",
 ) -> int:
     """Return price x quantity / base quantity for a quote line, rounded half up. It includes tax if the price does."""
-    numerator, denominator = decode_decimal(line[price_field]).as_integer_ratio()
+    numerator, denominator = decode_decimal(line.get(price_field, 0)).as_integer_ratio()
     return _scale(numerator, quantity, denominator * line.get("base_quantity", 1))
 
 

@@ -262,7 +262,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
-    body |= _apply_discount_code(tx, terms, order, draft) | (extra_fields or {})
+    body |= _apply_discount_code(tx, terms, order, draft, state.rules_version) | (extra_fields or {})
     body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
     if not is_guest_party(order.buyer):
         body |= statements.build_quote_fields(state.policy)
@@ -291,14 +291,17 @@ def _get_answered_items(order: OrderState) -> QuoteBody:
     return select_fields(earlier[-1], "rfq_lines") if earlier else {}
 
 
-def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
+def _apply_discount_code(
+    tx: Transaction, terms: SellerTerms, order: OrderState, draft: QuoteDraft, rules_version: int
+) -> QuoteBody:
     """Return the quote's fields that the request's discount code changes. Offers and shared orders take none."""
     key = (order.request or {}).get("discount_key")
     if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
         return {}
     *_earlier, request = iter_events(order, OrderEventKind.REQUEST_QUOTE)
+    code_terms = codes.find_terms(terms, key)
     try:
-        require_confirmed(tx, codes.find_terms(terms, key))
+        require_confirmed(tx, code_terms)
         code, lines = codes.apply_code(
             terms,
             key,
@@ -309,7 +312,11 @@ def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState,
         )
     except InvalidInputError:
         return {"text": automatic_texts.CODE_NOT_APPLIED}
-    return {"discount_code": code, "lines": list(lines)}
+    fields: QuoteBody = {"discount_code": code, "lines": list(lines)}
+    # Release 0.3 would wait for the buyer's consent to a higher weight, and arrive at another total.
+    if code_terms and code_terms.amount_minor and rules_version >= 2:
+        fields["fixed_discount"] = True
+    return fields
 
 
 def check_can_accept(

@@ -227,6 +227,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "block": integer(0, 2**48),
             "payment_methods": array_of(1, 16, PAYMENT_METHOD),
             "discount_code": SHORT_TEXT,
+            "fixed_discount": boolean,
             "emails_payment_details": boolean,
             "payment_reference": text_field(5, 25),
             "text": TEXT,
@@ -639,6 +640,25 @@ def with_terms(line: dict[str, Any], terms: tuple[Fraction, ...]) -> dict[str, A
     return line | {"unit_price_minor": terms[0], "allowance_minor": terms[1], "markdown_minor": terms[2]}
 
 
+def keeps_fixed_discount(order: Order, change: dict[str, Any]) -> bool:
+    line = order["lines"][change["line"]]
+    old_quantity = line["accepted"] - line["canceled"]
+    quantity = Fraction(change.get("quantity", old_quantity))
+    quote = order["quote"]
+    if not quote.get("fixed_discount") or change["line"] >= len(quote["lines"]) or quantity <= old_quantity:
+        return False
+    quoted = quote["lines"][change["line"]]
+    agreed = min(Fraction(quoted["quantity"]), line["ordered"] - line["canceled"])
+
+    def amount(fields: dict[str, Any], index: int, count: Fraction) -> int:
+        return round_half_up(terms_of(fields)[index] * count / quoted.get("base_quantity", 1))
+
+    return all(
+        amount(change["price"], n, quantity) >= max(amount(line["quoted"], n, old_quantity), amount(quoted, n, agreed))
+        for n in (1, 2)
+    )
+
+
 def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
     """Apply an amendment and return whether it needs the buyer's consent."""
     lines = order["lines"]
@@ -654,7 +674,8 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
         if "price" in change:
             old = terms_of(line["quoted"])
             new = terms_of(change["price"])
-            needs_consent |= new[0] > old[0] or new[1] < old[1] or new[2] < old[2]
+            is_lowered = new[1] < old[1] or new[2] < old[2]
+            needs_consent |= new[0] > old[0] or (is_lowered and not keeps_fixed_discount(order, change))
             line["quoted"] = with_terms(line["quoted"], new)
         quantity = Fraction(change.get("quantity", line["accepted"] - line["canceled"]))
         if quantity == line["accepted"] - line["canceled"]:

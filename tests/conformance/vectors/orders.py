@@ -172,12 +172,27 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
     def weigh(thread: OrderThread, quantity: int | str, total_minor: int) -> OrderThread:
         return thread.from_seller("amend", changes=[{"line": 0, "quantity": quantity}], total_minor=total_minor)
 
+    def spread(quantity: str, allowance_minor: int, total_minor: int, **quote: bool) -> OrderThread:
+        """Reweigh 0.5 kg at 20.00 with 2.20 off, after the seller has weighed it at 0.45 kg if *quantity* is 0.5."""
+        price = {"unit_price_minor": 2_000, "allowance_minor": 440}
+        thread = make_quoted(lines=[FLOUR | price | {"quantity": "0.5", "weight_tolerance_bp": 1_000}], **quote)
+        thread = thread.from_buyer("place_order", quote=thread.last_id, shipping_method=1, total_minor=780)
+        thread = thread.from_seller("accept", number="2027-00001")
+        if quantity == "0.5":
+            thread = weigh(thread, "0.45", 702)
+        change = {"line": 0, "quantity": quantity, "price": price | {"allowance_minor": allowance_minor}}
+        return thread.from_seller("amend", changes=[change], total_minor=total_minor)
+
     fee = accepted.from_seller("amend", shipping={"fee_minor": 591}, total_minor=3_041)
     unknown = accepted.from_seller("amend", changes=[{"line": 2, "quantity": 1}], total_minor=0)
     return [
         ("discounted", "applies at once", accepted.from_seller("amend", **discount, total_minor=2_740), "ok"),
         ("reweighed", "at the limit of the tolerance", weigh(cheese, "0.385", 959), "ok"),
         ("reweighed twice", "the tolerance does not compound", weigh(weigh(cheese, "0.385", 959), "0.386", 961), "ok"),
+        ("fixed discount kept", "applies at once", spread("0.55", 400, 880, fixed_discount=True), "ok"),
+        ("fixed discount reduced", "waits for consent", spread("0.55", 398, 881, fixed_discount=True), "ok"),
+        ("fixed discount worn away", "waits for consent", spread("0.5", 396, 802, fixed_discount=True), "ok"),
+        ("discount not quoted as fixed", "waits for consent", spread("0.55", 400, 880), "ok"),
         ("higher shipping fee", "waits for consent", fee, "ok"),
         ("substitute proposed", "waits for consent, although it is cheaper", proposed, "ok"),
         ("substitute accepted", "by the buyer", proposed.from_buyer("accept_amendment", **consent), "ok"),

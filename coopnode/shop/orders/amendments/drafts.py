@@ -57,12 +57,12 @@ def can_mark_down(order: OrderState) -> bool:
     return (order.request or {}).get("named_taxes", False)
 
 
-def get_goods_minor(order: OrderState, sku: str = "", *, is_before_tax: bool = False) -> int:
-    """Return what the buyer pays for all goods or for one SKU, without deposits.
+def get_goods_minor(order: OrderState, *skus: str, is_before_tax: bool = False) -> int:
+    """Return what the buyer pays for all goods or for *skus*, without deposits.
 
     Here and below, *is_before_tax* leaves out the tax that is added to net prices.
     """
-    return sum(_get_rest_minor(line, is_before_tax=is_before_tax) for line in _get_goods(order, sku).values())
+    return sum(_get_rest_minor(line, is_before_tax=is_before_tax) for line in _get_goods(order, *skus).values())
 
 
 def get_max_discount_minor(order: OrderState, sku: str = "") -> int:

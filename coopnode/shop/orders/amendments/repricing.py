@@ -6,7 +6,7 @@ changes the order. A price that the seller has merely edited since the order was
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import Decimal
@@ -25,7 +25,14 @@ from coopnode.protocol.orders import amendments, reducer
 from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, get_price, sum_by_sku
-from coopnode.protocol.orders.totals import BP_SCALE, compute_total, is_deposit, is_tax_included, list_quoted_lines
+from coopnode.protocol.orders.totals import (
+    BP_SCALE,
+    compute_line_amount,
+    compute_total,
+    is_deposit,
+    is_tax_included,
+    list_quoted_lines,
+)
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
@@ -33,6 +40,7 @@ from coopnode.shop.orders import automatic_texts, pricing
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
+from coopnode.shop.payments.status import is_awaiting_payment
 from coopnode.shop.taxes.held_orders import require_tax
 
 Quantities = Mapping[str, Quantity]
@@ -114,6 +122,7 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
         {"line": numbers[sku], "quantity": encode_decimal(value)} for sku, value in quantities.items() if sku in numbers
     ]
     draft = amendments.preview_amendment(order, {"changes": changes, "additions": additions})
+    draft = _keep_fixed_amount(codes.find_order_terms(mailbox.tx, order), order, draft)
     is_reweighed = not additions and all(_is_within_tolerance(order, numbers[sku], q) for sku, q in quantities.items())
     if not is_reweighed:
         code = codes.find_order_terms(mailbox.tx, order)
@@ -186,7 +195,12 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     quantities = get_quantities(order)
     messages = []
-    if code := _find_unearned_code(mailbox, order, {}):
+    underweight = sum_by_sku(
+        (line.quoted["sku"], line.ordered - line.accepted)
+        for number, line in enumerate(order.lines)
+        if line.accepted < line.ordered and _is_within_tolerance(order, number, line.supplied)
+    )
+    if code := _find_unearned_code(mailbox, order, underweight):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
@@ -217,6 +231,53 @@ def _find_unearned_code(mailbox: MessageBox, order: OrderState, missing: Quantit
     items += [(goods[sku], quantity) for sku, quantity in missing.items()]
     goods_minor = codes.sum_toward_minimum(seller, items)
     return terms.code if goods_minor < terms.minimum_minor else ""
+
+
+def _keep_fixed_amount(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
+    """Keep the fixed amount of the order's discount code, which lines state per unit, when a draft reweighs goods.
+
+    Where the quote does not let it be spread over a higher weight without consent, the buyer gains the difference.
+    """
+    quote = order.quote or {}
+    if not (quote.get("fixed_discount") or (terms and terms.amount_minor)):
+        return draft
+    numbers = [
+        number
+        for number, (before, after) in enumerate(zip(order.lines, draft.lines, strict=False))
+        if "weight_tolerance_bp" in before.quoted
+        and before.quoted.get("allowance_reason") == quote["discount_code"]
+        and before.returned < after.supplied <= amendments.get_max_quantity(before)
+        and after.supplied != before.supplied
+    ]
+    for number in numbers:
+        line = order.total.lines[number]
+        amounts = {
+            name: drafts.spread_amount(draft.total.lines[number], compute_line_amount(line.quoted, line.quantity, name))
+            for name in amendments.DISCOUNT_AMOUNT_FIELDS
+            if name in line.quoted
+        }
+        kept = drafts.set_prices(draft, {number: get_price(line.quoted) | cast("LinePrice", amounts)})
+        is_lowered = amendments.is_price_raised(line.quoted, kept.lines[number].quoted)
+        is_held_up = is_awaiting_payment(kept) and not is_awaiting_payment(draft)
+        if not is_lowered or (amendments.keeps_fixed_discount(order, number, kept.lines[number]) and not is_held_up):
+            draft = kept
+    return _fill_fixed_amount(terms, order, draft, numbers) if terms and numbers else draft
+
+
+def _fill_fixed_amount(
+    terms: codes.CodeTerms, order: OrderState, draft: OrderState, numbers: Sequence[int]
+) -> OrderState:
+    """Grant what the price of the reweighed lines *numbers* has cut off a fixed amount, before or after weighing."""
+    is_before_tax = any(line.markdown_minor for line in order.total.lines)
+    skus = [line.quoted["sku"] for line in order.lines if line.quoted.get("allowance_reason") == terms.code]
+    old, new = ([line.allowance_minor + line.markdown_minor for line in state.total.lines] for state in (order, draft))
+    if drafts.get_goods_minor(order, *skus, is_before_tax=is_before_tax):
+        missing_minor = sum(old[number] - new[number] for number in numbers)
+    else:
+        missing_minor = terms.amount_minor - sum(new)
+    rest_minor = drafts.get_goods_minor(draft, *skus, is_before_tax=is_before_tax)
+    amount_minor = max(0, min(missing_minor, rest_minor))
+    return drafts.discount_goods(draft, amount_minor, terms.code, *skus, is_before_tax=is_before_tax)
 
 
 def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
