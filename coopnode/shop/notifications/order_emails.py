@@ -117,7 +117,8 @@ def build_update(
     if order.pending_amendment is not None:
         sections.append(_build_proposal(order.pending_amendment, order.currency))
     if order.side == OrderSide.SELLER:
-        sections.append(EmailSection(button=EmailLink(_("View order"), page_url)))
+        warnings = [warning.translate() for warning in order.warnings] if order.status == "ordered" else []
+        sections.append(EmailSection(lines=warnings, button=EmailLink(_("View order"), page_url)))
     elif page_url:
         sections.append(_build_next_step(order, notice.event_kind, page_url))
     sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]

@@ -15,6 +15,7 @@ from typing import cast
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.node.catalog.unit_prices import get_quantity_step
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -31,7 +32,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import quotes
+from coopnode.shop.orders import quotes, reservations
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.shop.orders.sending import checking_event, checking_input
 from coopnode.shop.orders.tables.offers import OfferRow, OfferTable
@@ -275,27 +276,35 @@ def has_promised_date(tx: Transaction, order: OrderState) -> bool:
     return offer is not None and bool(offer.delivery_date)
 
 
+def list_shortages(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[Message]:
+    """Return, for the seller, what the stock lacks for an offer that is ordered but not accepted yet."""
+    if order.status is not OrderStatus.ORDERED or not is_negotiated(order) or has_promised_date(tx, order):
+        return []
+    terms = SellerTerms(tx, context, context.member_id)
+    messages = []
+    for line in order.lines:
+        available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
+        if available is not None and available < line.ordered and not is_deposit(line.quoted):
+            message = Message(
+                "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
+                available=available,
+                title=line.quoted["title"],
+            )
+            messages.append(message)
+    return messages
+
+
 def apply_offer(
-    terms: SellerTerms,
-    order: OrderState,
-    offer: SellerOffer,
-    draft: quotes.QuoteDraft,
-    get_available: quotes.AvailabilityLookup,
+    terms: SellerTerms, order: OrderState, offer: SellerOffer, draft: quotes.QuoteDraft
 ) -> quotes.QuoteDraft:
-    """Return the quote with an offer's prices and shipping. *draft* prices any goods that an amendment adds."""
+    """Return the quote with an offer's prices and shipping. *draft* prices any goods that an amendment adds.
+
+    Stock is ignored: the price may depend on the quantity, so only the seller can decide to supply a part.
+    """
     requested = dict((order.request or {})["items"])
     offered = dict(offer.items)
-    lines = []
     unavailable = [row for row in draft.unavailable if row[0] not in offered]
-    for line in offer.lines:
-        sku = line["sku"]
-        if not (quantity := requested.get(sku)):
-            continue
-        available = None if offer.delivery_date else get_available(sku)
-        if available is None or decode_decimal(quantity) <= available:
-            lines.append(line | {"quantity": quantity})
-        elif not is_deposit(line):  # the price may depend on the quantity, so a part is not quoted
-            unavailable.append((sku, quotes.SOLD_OUT))
+    lines = [line | {"quantity": quantity} for line in offer.lines if (quantity := requested.get(line["sku"]))]
     lines += [line for line in draft.lines if line["sku"] not in offered]
     methods = (offer.delivery, quotes.NO_SHIPPING if offer.is_intangible else quotes.build_pickup_method(terms))
     return replace(

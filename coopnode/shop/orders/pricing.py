@@ -28,7 +28,7 @@ def price_request(
     terms.is_for_staff = is_entered_by_seller(order)
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(tx, context, terms, order))
     if (offer := offers.find_offer(tx, order)) is not None:
-        draft = offers.apply_offer(terms, order, offer, draft, get_available)
+        draft = offers.apply_offer(terms, order, offer, draft)
     request = order.request | {"vat_id": loading.get_buyer_vat_id(tx, order)}
     return tax_exemptions.apply_tax_to_quote(terms, request, draft, account)
 

@@ -145,6 +145,8 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
     elif not (is_near and offers.is_expected_country(terms, order)) and not is_entered_by_seller(order):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
+    elif offers.list_shortages(mailbox.tx, context, thread_id, order):
+        _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
     elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
@@ -374,13 +376,16 @@ def was_told(order: OrderState, *texts: str) -> bool:
 def _can_honor_quote(
     tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
 ) -> bool:
-    """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
+    """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold.
+
+    An offer stands even if its goods have run short.
+    """
     assert order.quote is not None, "an order can be placed only after a quote"
     if not payment_methods.is_still_offered(tx, context, order):
         return False
     for line in order.lines:
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
-        if available is not None and available < line.ordered and not offers.has_promised_date(tx, order):
+        if available is not None and available < line.ordered and not offers.is_negotiated(order):
             return False
     if _awaits_tax(tx, terms, order):
         retaxed = pricing.price_request(tx, context, terms, order, lambda _: None)

@@ -45,7 +45,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import builder, issuing, signed_accounts
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.legal import withdrawals
-from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading
+from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading, offers
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
@@ -225,6 +225,7 @@ def _iter_warnings(
             "its goods, compare its payments with your bank statement, and warn the other side if something is wrong."
         )
     if side is OrderSide.SELLER:
+        yield from offers.list_shortages(mailbox.tx, mailbox.context, thread_id, order)
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):
             yield skipped

@@ -73,8 +73,11 @@ def test_amendment_keeps_the_negotiated_price_and_cancellation_frees_the_offer(s
     assert accept(shop, offer, "second")["status"] == "accepted"
 
 
-def test_expired_offer_is_rejected_and_short_stock_waits_for_the_buyer(shop: OrderEnvironment) -> None:
-    assert accept(shop, make_offer(shop, [OfferItem("flour", 51, 200), ITEMS[1]]), "short")["status"] == "quoted"
+def test_expired_offer_is_rejected_and_short_stock_waits_for_the_seller(shop: OrderEnvironment) -> None:
+    short = make_offer(shop, [OfferItem("flour", 51, 200), ITEMS[1]])
+    order = accept(shop, short, "short")
+    assert (order["status"], [line["quantity"] for line in order["lines"]]) == ("ordered", [51, 1])
+    assert accept(shop, short, "again")["status"] == "rejected"
     offer = make_offer(shop, until_ms=shop.net["anna"].context.env.now_ms() + 1_000)
     shop.net.clock.tick(1)
     assert accept(shop, offer, "late")["status"] == "rejected"

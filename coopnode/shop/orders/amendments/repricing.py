@@ -36,7 +36,7 @@ from coopnode.protocol.orders.totals import (
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
-from coopnode.shop.orders import automatic_texts, pricing
+from coopnode.shop.orders import automatic_texts, offers, pricing
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
@@ -212,7 +212,12 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
             messages.append(text)
     quote = _quote(mailbox, order, quantities)
     offered = list_shipping_methods(terms, order.request or {}, list(quote.lines), order.currency)
-    if _find_method(order, quote) and not _find_method(order, replace(quote, shipping_methods=tuple(offered))):
+    is_published = not offers.is_negotiated(order)  # an offer's delivery has no conditions
+    if (
+        is_published
+        and _find_method(order, quote)
+        and not _find_method(order, replace(quote, shipping_methods=tuple(offered)))
+    ):
         name = (order.shipping_method or {})["name"]
         messages.append(
             Message("This order no longer meets the conditions of the shipping method '{name}'.", name=name)
