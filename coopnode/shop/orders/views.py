@@ -113,6 +113,8 @@ def build_order_view(
         payment = replace(payment, status="refund_due")  # It is approved, but the collector has yet to pay it.
     collector_id = limit.collector_id if limit else loading.get_carrier_id(order)
     method = order.shipping_method
+    if method is not None and not order.has_shipping_fee:  # Everything was canceled or returned.
+        method = method | {"fee_minor": 0}
     if side is OrderSide.SELLER and order.status is transitions.QUOTED and "rfq" in request and order.quote:
         # The seller has named the shipping in their quote, so show the total that the buyer compares.
         method = order.quote["shipping_methods"][0]

@@ -17,6 +17,7 @@ from coopnode.shop.orders import descriptions
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
+from tests.support.order_emails import render_seller_email
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
@@ -58,6 +59,22 @@ def test_refund_can_keep_the_price(shop: OrderEnvironment) -> None:
     shop.send_event("anna", order, "confirm_payment")
     request = {"order": order, "action": "refund", "data": {"amount_minor": 300}, "keep_price": True}
     assert shop.post.execute("anna", rpc(SubmitOrderAction), **request)["balance_due"]["minor"] == 300
+
+
+@pytest.mark.parametrize("name", ["anna", "bert"])
+def test_canceled_order_shows_no_shipping_fee(shop: OrderEnvironment, name: str) -> None:
+    order = shop.buy(("PAN", 2))
+    view = shop.send_event(name, order, "cancel")
+    assert (view["shipping_method"]["fee"]["minor"], view["total"]["minor"]) == (0, 0)
+    assert "5.95" not in render_seller_email(shop, order)
+
+
+def test_shipping_fee_is_shown_until_everything_is_returned(shop: OrderEnvironment) -> None:
+    order = shop.buy(("PAN", 2))
+    shop.send_event("anna", order, "shipment")
+    for fee_minor, total_minor in ((595, 1_785), (0, 0)):
+        view = shop.send_event("anna", order, "receive_return", lines=[[0, 1]])
+        assert (view["shipping_method"]["fee"]["minor"], view["total"]["minor"]) == (fee_minor, total_minor)
 
 
 def test_partial_cancellation_loses_free_shipping(shop: OrderEnvironment) -> None:
