@@ -296,7 +296,11 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     if not order.lines or order.total is None or order.status in _FAILED_STATUSES:
         # The title of an unknown product is its SKU, which is the buyer's text.
         known_items = (item for item in order.requested_items if item.title != item.sku)
-        items = [EmailRow(_format_item(item.quantity, item.unit_label, item.title)) for item in known_items]
+        # An item without a SKU is from a request for quotation, and its text has the quantity.
+        items = [
+            EmailRow(_format_item(item.quantity, item.unit_label, item.title) if item.sku else item.title)
+            for item in known_items
+        ]
         totals = []
         if total := order.expected_total:
             totals.append(EmailRow(_("Expected total"), format_money(total.minor, total.currency), is_total=True))

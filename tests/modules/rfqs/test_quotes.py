@@ -21,6 +21,7 @@ from tests.modules.companies.company_environment import ADMIN, CompanyEnvironmen
 from tests.modules.rfqs.quoting import FLOUR_LINE, get_quote_id, quote, send, view
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
+from tests.support.order_emails import render_seller_email
 from tests.support.order_environment import ADDRESS, FLOUR, run
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
@@ -91,6 +92,11 @@ def test_form_suggests_products_prices_and_shipping(env: CompanyEnvironment) -> 
     answer = forms.parse_answer(form | {"order": order, "lines.2.quantity": "0"})
     assert [(line.sku, line.quantity, line.unit_price) for line in answer.lines] == [("r25", "8", "2.50")]
     assert (answer.shipping_fee, form["lines.2.item"]) == ("20.00", "salt")
+
+
+def test_email_lists_the_items_as_they_were_written(env: CompanyEnvironment) -> None:
+    items = ["40 kg rye flour", "10 Rye bread", "Oven setup"]
+    assert render_seller_email(env.shop, ask(env, *items)).splitlines()[-3:] == items
 
 
 def test_goods_to_come_are_sold_with_a_date_and_stay_owed(env: CompanyEnvironment) -> None:
