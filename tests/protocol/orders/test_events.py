@@ -97,6 +97,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.QUOTE: {
         "emails_payment_details": True,
         "discount_code": "SPRING",
+        "fixed_discount": True,
         "lines": [
             {
                 **LINE,

@@ -91,3 +91,13 @@ def test_fixed_amount_does_not_hold_up_a_prepaid_order(shop: OrderEnvironment) -
     shop.send_event("anna", order, "confirm_payment")
     assert weigh(shop, order, CHEESE="0.54")[0] >= 300
     assert not shop.view_order("anna", order)["is_awaiting_payment"]
+
+
+def test_higher_weight_favors_the_buyer_while_release_0_3_may_read_the_order(
+    shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(type(shop.net["anna"].context.require_state()), "rules_version", property(lambda _: 1))
+        order = buy(shop, amount="3")
+    assert weigh(shop, order, CHEESE="0.46")[0] == 300
+    assert weigh(shop, order, CHEESE="0.54")[0] > 300
