@@ -200,6 +200,10 @@ def _get_overweight_minor(order: OrderState) -> int:
     """Return the price of what the seller supplies beyond the quantities that the buyer has agreed to."""
     if all(line.accepted <= line.ordered for line in order.lines):
         return 0
+    if (quote := order.quote or {}).get("fixed_discount"):  # It is the same for any weight.
+        from coopnode.shop.orders.amendments.drafts import remove_discounts  # imported on first use, as above
+
+        order = remove_discounts(order, quote.get("discount_code", ""))
     lines = tuple(
         replace(line, accepted=max(min(line.accepted, line.ordered), line.canceled + line.returned))
         for line in order.lines

@@ -89,7 +89,7 @@ def test_fixed_amount_does_not_hold_up_a_prepaid_order(shop: OrderEnvironment) -
     run(shop, AddPaymentMethod, method={"kind": "transfer"})
     order = buy(shop, amount="3")
     shop.send_event("anna", order, "confirm_payment")
-    assert weigh(shop, order, CHEESE="0.54")[0] >= 300
+    assert weigh(shop, order, CHEESE="0.54")[0] == 300
     assert not shop.view_order("anna", order)["is_awaiting_payment"]
 
 
