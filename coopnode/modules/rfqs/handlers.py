@@ -116,15 +116,20 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 
 @service.room_entries_added.implement
 def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
-    """Copy this member's response to an RFQ into the RFQ's goal room, once the member is invited to it."""
+    """Copy this member's response to an RFQ into the goal room that the requester has opened and invited it to."""
     own_id = mailbox.context.member_id
     table = tx.table(RfqResponseTable)
     own_party = messages.make_party_id(own_id)
     responses = [row for row in table.list_all() if row.responder == own_id and row.room_id is None]
     loaded = service.load_room(tx, room_id)[0] if responses else None
-    if loaded is None or loaded.room.get_active_participant(own_party) is None:
+    if loaded is None or (participant := loaded.room.get_active_participant(own_party)) is None:
         return
+    # A competitor can open a room in the requester's name, or invite this member to theirs, to read the response.
     requester_id = messages.get_party_member_id(loaded.room.buyer)
+    creator = loaded.causal_order.order[0].author
+    inviter = loaded.entries[participant.join_entry_id].entry.author
+    if not creator == inviter == messages.make_party_id(requester_id):
+        return
     rfq_key = loaded.room.rfq_key
     response = next(
         (response for response in responses if (response.requester, response.rfq_key) == (requester_id, rfq_key)), None

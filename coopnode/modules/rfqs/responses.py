@@ -6,6 +6,8 @@ invited to a room, their own node reposts the response there; no one writes on a
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
@@ -132,9 +134,10 @@ def _serialize_response(
 
 
 def accept_rfq_responses(tx: Transaction, context: NodeContext, request: AcceptRfqResponses) -> RoomResponse:
-    """Invite the authors of the chosen responses to an RFQ into its goal room, and return the room.
+    """Open a goal room with the authors of the chosen responses, and propose the RFQ's purpose as its goal.
 
-    If the RFQ has no open room, one is created, with the RFQ's purpose as the proposed goal.
+    Everybody in a room reads its offers, so only responses that are accepted together share one. Repeating an
+    acceptance returns its room.
     """
     chosen = list(dict.fromkeys(_resolve_response(tx, context, text) for text in request.responses))
     if not chosen:
@@ -142,25 +145,21 @@ def accept_rfq_responses(tx: Transaction, context: NodeContext, request: AcceptR
     key = chosen[0].rfq_key
     if any(response.rfq_key != key for response in chosen):
         raise InvalidInputError("These responses belong to different requests. Each request has its own room.")
+    if (room_id := _find_shared_room(tx, context, chosen)) is not None:
+        return operations.get_room(tx, context, GetRoom(room_id.hex()))
     # Helpers join as experts, who do not sign.
     roles = {
         response.responder.hex(): RoomRole.EXPERT if response.kind == RfqResponseKind.HELP else RoomRole.SELLER
         for response in chosen
     }
-    loaded = _find_rfq_room(tx, context, key)
-    if loaded is None:
-        rfq = postings.find_rfq(tx, CatalogReader(tx, context), context.member_id, key, context.env.now_ms())
-        title = request.title.strip() or ("" if rfq is None else rfq.title)
-        goal = None if rfq is None else _build_initial_goal(rfq)
-        # Invite the sellers before the goal is proposed, so that they have to sign it.
-        present = {member for member, role in roles.items() if role == RoomRole.SELLER}
-        created = operations.create_room(tx, context, CreateRoom(title, sorted(present), goal, rfq=key))
-        room = created.room
-    else:
-        present = {member_id.hex() for member_id in get_active_members(loaded.room)}
-        room = loaded.room_id.hex()
+    rfq = postings.find_rfq(tx, CatalogReader(tx, context), context.member_id, key, context.env.now_ms())
+    title = request.title.strip() or ("" if rfq is None else rfq.title)
+    goal = None if rfq is None else _build_initial_goal(rfq)
+    # Invite the sellers before the goal is proposed, so that they have to sign it.
+    sellers = sorted(member for member, role in roles.items() if role == RoomRole.SELLER)
+    room = operations.create_room(tx, context, CreateRoom(title, sellers, goal, rfq=key)).room
     for member, role in roles.items():
-        if member not in present:
+        if member not in sellers:
             operations.invite_participant(tx, context, InviteToRoom(room, member, role=role))
     view = operations.get_room(tx, context, GetRoom(room))
     for response in chosen:
@@ -187,14 +186,14 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
     return matches[0]
 
 
-def _find_rfq_room(tx: Transaction, context: NodeContext, key: str) -> service.LoadedRoom | None:
-    """Return this member's open room for one of its own RFQs."""
-    for summary in tx.table(GoalRoomTable).list_summaries():
-        if summary.role == RoomRole.BUYER and summary.status == "open":
-            loaded = service.require_room(tx, context, summary.room_id)
-            if loaded.room.rfq_key == key:
-                return loaded
-    return None
+def _find_shared_room(tx: Transaction, context: NodeContext, responses: Sequence[RfqResponseRow]) -> bytes | None:
+    """Return the ID of the open room to which all the responses have led, if their authors are still in it."""
+    room_id = responses[0].room_id
+    if room_id is None or not has_open_room(tx, responses[0]):
+        return None
+    present = get_active_members(service.require_room(tx, context, room_id).room)
+    is_shared = all(response.room_id == room_id and response.responder in present for response in responses)
+    return room_id if is_shared else None
 
 
 def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:

@@ -299,7 +299,8 @@ class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
 class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
     """Open a goal room with the authors of RESPONSES.
 
-    Identify each response by its ID or its author.
+    Identify each response by its ID or its author. Those whom you accept together read each other's responses and
+    offers; accept them one by one for separate rooms.
     """
 
     permission = Permission.PURCHASING_WRITE

@@ -62,7 +62,7 @@ def send_response(room_env: RoomEnvironment, name: str, text: str = "We can.", *
     return room_env.post.execute(name, rpc(RespondToRfq), **arguments)
 
 
-def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
+def test_responses_accepted_together_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     room_env.net.publish_listings("solar", {"panel-400": "Solar panel"})
     send_response(room_env, "solar", "Panels on your roof", skus=["panel-400"])
@@ -77,7 +77,7 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
         "responses are visible only to the requester"
     )
 
-    view = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])
+    view = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar", "heat"])
     room = view["room"]
     assert (view["title"], view["proposals"][0]["goal"]) == ("less energy for our ovens", "Halve the energy bill")
     assert (view["proposals"][0]["constraints"], view["proposals"][0]["budget"]["text"]) == ("Basel", "12000.00 EUR")
@@ -102,6 +102,53 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
     assert room_env.net.run_operation("solar", rpc(ListRfqResponses))["sent"][0]["room"] == room
     with pytest.raises(InvalidInputError, match="already share a goal room"):
         send_response(room_env, "solar")
+
+
+def list_chat(room_env: RoomEnvironment, name: str, room: str) -> list[str]:
+    return [message["text"] for message in room_env.view_room(name, room)["messages"]]
+
+
+def test_each_acceptance_opens_its_own_room(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    send_response(room_env, "solar", "Panels for 9000")
+    send_response(room_env, "heat", "A pump for 8000")
+    first = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])
+    second = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["heat"], title="Pump")
+    assert second["title"] == "Pump"
+    assert list_chat(room_env, "solar", first["room"]) == ["Panels for 9000"]
+    assert list_chat(room_env, "heat", second["room"]) == ["A pump for 8000"]
+    room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar", "heat"])
+    assert not room_env.has_text_on_disk("heat", "Panels for 9000")
+
+
+def test_removed_responder_can_be_accepted_again(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    send_response(room_env, "solar")
+    first = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])["room"]
+    room_env.perform("bakery", first, "remove_participant", {"participant": "solar", "reason": "By mistake"})
+    second = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])["room"]
+    assert room_env.view_room("solar", second)["room"] != first
+
+
+@pytest.mark.parametrize("inviter", ["", "heat", "bakery"])
+def test_competitor_cannot_open_the_room_for_a_request(room_env: RoomEnvironment, inviter: str) -> None:
+    key = publish_rfq(room_env)
+    send_response(room_env, "solar", "Panels for 9000")
+    trap = room_env.open_room("heat", buyer="bakery", rfq=key)
+    if inviter:  # In release 0.3, accepting the response makes the requester's node do this.
+        room_env.invite(inviter, trap, member="solar", role="seller" if inviter == "bakery" else "expert")
+    room = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["solar"])["room"]
+    assert not room_env.has_text_on_disk("heat", "Panels for 9000")
+    assert list_chat(room_env, "bakery", room) == ["Panels for 9000"]
+
+
+def test_accepted_competitor_cannot_draw_a_response_into_their_room(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    send_response(room_env, "solar", "Panels for 9000")
+    send_response(room_env, "heat", "A pump")
+    room = room_env.post.execute("bakery", rpc(AcceptRfqResponses), responses=["heat"])["room"]
+    room_env.invite("heat", room, member="solar", role="expert")
+    assert list_chat(room_env, "heat", room) == ["A pump"]
 
 
 def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironment) -> None:
