@@ -323,7 +323,10 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRo
         name = user
     else:
         party, name = _identify_member(tx, context, request.member, names)
-    access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL
+    hides_chat = request.hide_chat_history
+    if seat == MEMBER_SEAT and room.participants[lead].chat_start_id is not None:
+        hides_chat = True  # Nodes of release 0.3 would send another member what is hidden from the inviter.
+    access = RoomHistoryAccess.NO_CHAT if hides_chat else RoomHistoryAccess.ALL
     change = {"type": ChangeKind.INVITE, "party": party, "name": name, "role": role, "history_access": access}
     return service.append_entry(mailbox, loaded, change, seat=request.seat), token, seat
 

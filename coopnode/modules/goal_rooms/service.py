@@ -22,10 +22,9 @@ from coopnode.node.storage import Transaction
 from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
-from coopnode.protocol.goal_rooms import changes, entry
+from coopnode.protocol.goal_rooms import changes, entry, visibility
 from coopnode.protocol.goal_rooms import reducer as room_reducer
 from coopnode.protocol.goal_rooms.causal_order import CausalOrder
-from coopnode.protocol.goal_rooms.changes import RoomHistoryAccess
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomParticipant
 from coopnode.protocol.limits import KIB, MAX_ENTRY_CHANGES, MAX_ENTRY_PARENTS
@@ -173,9 +172,7 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
         raise NotFoundError("Room not found. See `coopnode room list`.")
     if seat != MEMBER_SEAT and (not participant.is_active or tx.table(GoalRoomTable).is_removed(room_id)):
         raise NodeError("You are no longer in this room. Your contributions remain there.", status=403, code="removed")
-    if participant.leave_entry_id is not None or (
-        seat != MEMBER_SEAT and participant.history_access is RoomHistoryAccess.NO_CHAT
-    ):
+    if participant.leave_entry_id is not None or (seat != MEMBER_SEAT and participant.chat_start_id is not None):
         return _restrict_to_participant(loaded, participant)
     return loaded
 
@@ -188,14 +185,10 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
         causal_order = room_causal_order.build_causal_order(
             room_entry for room_entry in causal_order.order if room_entry.entry_id in visible_ids
         )
-    # Same rule as for members: chat written without knowledge of the participant is withheld.
     hidden = {
         room_entry.entry_id
         for room_entry in causal_order.order
-        if participant.history_access is RoomHistoryAccess.NO_CHAT
-        and room_entry.is_chat
-        and room_entry.author != participant.party
-        and not causal_order.has_seen(room_entry.entry_id, participant.join_entry_id)
+        if room_entry.author != participant.party and visibility.is_withheld(participant, causal_order, room_entry)
     }
     payloads = _collect_payloads({key: decoded for key, decoded in loaded.entries.items() if key not in hidden})
     room = room_reducer.reduce_room(causal_order, payloads)

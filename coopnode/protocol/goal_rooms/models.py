@@ -13,7 +13,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.goal_rooms.changes import DELETED_FIELD, ROW_PREFIX, GoalResult, RoomHistoryAccess, RoomRole
+from coopnode.protocol.goal_rooms.changes import DELETED_FIELD, ROW_PREFIX, GoalResult, RoomRole
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.messaging.messages import get_party_seat
 
@@ -34,7 +34,8 @@ class RoomParticipant:
     party: bytes
     name: str
     role: RoomRole
-    history_access: RoomHistoryAccess
+    chat_start_id: bytes | None
+    """ID of the invitation that a chat entry's author must have seen for them to read it. None if they read all."""
     join_entry_id: bytes
     """ID of the entry that added the participant."""
     side: bytes

@@ -166,9 +166,7 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
     room.title = change["title"]
     room.rfq_key = change.get("rfq", "")
     for party, name, role in founders:
-        room.participants[party] = RoomParticipant(
-            party, name, role, changes.RoomHistoryAccess.ALL, step.entry.entry_id, party
-        )
+        room.participants[party] = RoomParticipant(party, name, role, None, step.entry.entry_id, party)
 
 
 def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
@@ -190,11 +188,14 @@ def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
         raise ProtocolError(
             RejectionReason.LIMIT_EXCEEDED, f"a room can have at most {MAX_ROOM_PARTICIPANTS} participants"
         )
+    # Nobody can pass on more history than they have.
+    hides_chat = change["history_access"] == changes.RoomHistoryAccess.NO_CHAT
+    chat_start_id = step.entry.entry_id if hides_chat else room.participants[step.author].chat_start_id
     room.participants[party] = RoomParticipant(
         party,
         change["name"],
         role,
-        changes.RoomHistoryAccess(change["history_access"]),
+        chat_start_id,
         step.entry.entry_id,
         party if role is changes.RoomRole.SELLER else step.author,
     )

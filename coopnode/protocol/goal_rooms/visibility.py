@@ -11,7 +11,6 @@ from collections.abc import Iterable
 from enum import IntEnum
 
 from coopnode.protocol.goal_rooms.causal_order import CausalOrder
-from coopnode.protocol.goal_rooms.changes import RoomHistoryAccess
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomParticipant
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -51,13 +50,14 @@ def _get_participant_visibility(
 ) -> EntryVisibility:
     if participant.leave_entry_id is not None and not causal_order.has_seen(participant.leave_entry_id, entry.entry_id):
         return EntryVisibility.NONE  # They may see their own departure, but nothing later.
+    return EntryVisibility.HEADER_ONLY if is_withheld(participant, causal_order, entry) else EntryVisibility.FULL
+
+
+def is_withheld(participant: RoomParticipant, causal_order: CausalOrder, entry: RoomEntry) -> bool:
+    """Return whether a room log entry is chat from before the part of the history that a participant may read."""
     # Chat written without knowledge of the newcomer was not addressed to them.
-    is_withheld = (
-        entry.is_chat
-        and participant.history_access is RoomHistoryAccess.NO_CHAT
-        and not causal_order.has_seen(entry.entry_id, participant.join_entry_id)
-    )
-    return EntryVisibility.HEADER_ONLY if is_withheld else EntryVisibility.FULL
+    start_id = participant.chat_start_id
+    return entry.is_chat and start_id is not None and not causal_order.has_seen(entry.entry_id, start_id)
 
 
 def get_entries_to_forward(

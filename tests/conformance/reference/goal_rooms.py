@@ -363,10 +363,11 @@ class RoomReducer:
         self.title = change["title"]
 
     def add_participant(self, party: bytes, name: str, role: str, history_access: str) -> None:
+        inherited = self.participants.get(self.current["author"], {}).get("chat_start")
         self.participants[party] = {
             "name": name,
             "role": role,
-            "history_access": history_access,
+            "chat_start": self.current["id"] if history_access == "no_chat" else inherited,
             "joined": self.current["id"],
             "side": party if role in ("buyer", "seller") else self.current["author"],
             "left": None,
@@ -501,8 +502,8 @@ class RoomReducer:
             ):
                 is_withheld = (
                     room_entry["is_chat"]
-                    and participant["history_access"] == "no_chat"
-                    and participant["joined"] not in room_entry["seen"]
+                    and participant["chat_start"] is not None
+                    and participant["chat_start"] not in room_entry["seen"]
                 )
                 level = max(level, 1 if is_withheld else 2)
         return level

@@ -504,6 +504,15 @@ def build_room_state_vectors() -> list[Vector]:
     )
     add_case("chat before an invitation", "withheld from the invitee", quiet)
     add_case("withheld payload", "the same state without that message", quiet, withheld=[quiet.entries[2]])
+    passed_on = (
+        make_room()
+        .append(ANNA, {"type": "remove", "party": BERT, "reason": "A fresh start"})
+        .append(ANNA, COMMENT)
+        .append(ANNA, make_invite(BERT, "seller", "no_chat"))
+        .append(ANNA, COMMENT)
+        .append(BERT, make_invite(CLEO, "partner"))
+    )
+    add_case("chat hidden from the inviter", "withheld from their invitee too", passed_on)
     not_chat = {"type": "upsert", "kind": "task", "key": KEYS[0], "set": {"title": "Measure"}}
     add_rejected(
         "chat entry with another change",

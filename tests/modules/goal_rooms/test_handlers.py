@@ -160,6 +160,51 @@ def test_participant_invited_without_chat_history_never_receives_it(room_env: Ro
     assert room_env.get_entry_ids("expert", room) == room_env.get_entry_ids("solar", room)
 
 
+def open_room_with_hidden_chat(room_env: RoomEnvironment, **seller: str) -> tuple[str, int]:
+    """Return a room and the seat of a seller from whom its first message is hidden."""
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform("solar", room, "comment", {"text": CANARY})
+    seat = room_env.invite("bakery", room, role="seller", hide_chat_history=True, **seller)["seat"]
+    room_env.perform("solar", room, "comment", {"text": "Welcome"})
+    return room, seat
+
+
+def test_guest_cannot_read_hidden_chat_through_a_colleague(room_env: RoomEnvironment) -> None:
+    room, seat = open_room_with_hidden_chat(room_env, guest="Rosa")
+    colleague = room_env.invite("bakery", room, guest="Rosa again", seat=seat)["seat"]
+    assert [message["text"] for message in room_env.view_room("bakery", room, colleague)["messages"]] == ["Welcome"]
+
+
+@pytest.mark.parametrize("is_modified", [False, True])
+def test_member_cannot_pass_on_more_chat_than_it_has(room_env: RoomEnvironment, is_modified: bool) -> None:
+    room, _ = open_room_with_hidden_chat(room_env, member="heat")
+    if is_modified:
+        party = messages.make_party_id(room_env.net["expert"].member_id)
+        invitation = {"type": "invite", "party": party, "name": "expert", "role": "expert", "history_access": "all"}
+        room_env.write_changes("heat", room, invitation)
+    else:  # It writes `no_chat`, which is all that release 0.3 goes by.
+        room_env.invite("heat", room, member="expert", role="expert")
+    room_env.converge()
+    assert get_chat(room_env, "expert", room) == (["Welcome"] if is_modified else [])
+    assert not room_env.has_text_on_disk("expert", CANARY)
+    assert room_env.get_entry_ids("expert", room) == room_env.get_entry_ids("solar", room)
+
+
+def test_member_cannot_request_hidden_chat_for_its_guest(room_env: RoomEnvironment) -> None:
+    room, _ = open_room_with_hidden_chat(room_env, member="heat")
+    room_env.invite("heat", room, guest="Nobody")
+    body = {"room": bytes.fromhex(room), "want": sorted(room_env.get_entry_ids("heat", room))}
+    solar = room_env.net["solar"].member_id
+
+    def request(tx: Transaction, context: NodeContext) -> None:
+        thread_id = room_handlers.derive_thread_id(bytes.fromhex(room), context.member_id, solar, context.env.now_ms())
+        MessageBox(tx, context).send("room", body, thread_id=thread_id, to=[messages.make_party_id(solar)])
+
+    room_env.post.execute("heat", request)
+    assert get_chat(room_env, "heat", room) == ["Welcome"]
+    assert not room_env.has_text_on_disk("heat", CANARY)
+
+
 def test_host_does_not_see_its_guests_rooms(room_env: RoomEnvironment) -> None:
     """The buyer is a guest of the bakery and invites a second guest."""
     view = room_env.net.run_operation(

@@ -62,6 +62,19 @@ def test_earlier_comments_can_be_hidden_from_new_participant() -> None:
     assert {get_visibility(replica, OTHER, written) for written in replica.entries.values()} == {EntryVisibility.FULL}
 
 
+@pytest.mark.parametrize("invitee", [EXPERT, make_party_id(get_party_member_id(SELLER), 1)])
+def test_invitee_reads_no_more_than_their_inviter(invitee: bytes) -> None:
+    replica = make_room()
+    before = replica.write_entry(BUYER, COMMENT)
+    assert (
+        replica.apply_change(BUYER, "invite", party=SELLER, name="A", role="seller", history_access="no_chat") is None
+    )
+    after = replica.write_entry(BUYER, COMMENT)
+    assert replica.apply_change(SELLER, "invite", party=invitee, name="B", role="expert", history_access="all") is None
+    assert get_visibility(replica, invitee, before) is EntryVisibility.HEADER_ONLY
+    assert get_visibility(replica, invitee, after) is EntryVisibility.FULL
+
+
 def test_member_can_read_what_any_of_its_participants_can() -> None:
     replica = make_room((SELLER, "seller"))
     before = replica.write_entry(SELLER, COMMENT)
