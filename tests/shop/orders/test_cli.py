@@ -10,7 +10,13 @@ from pathlib import Path
 import pytest
 
 from coopnode.node.p2p.cut_off import CUT_OFF_SINCE_KEY
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.orders import seller_automation
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support import order_environment
 from tests.support.cli_runner import NodeCli
 from tests.support.offline_cli import open_offline_cli
@@ -235,3 +241,51 @@ def test_quote_without_a_limit_keeps_the_shipping_method(market: OrderEnvironmen
     market.post.deliver_all()
     quote = market.view_order("bert", order["id"])["quote"]
     assert quote["shipping_methods"][quote["selected_method"]]["name"] == "pick-up"
+
+
+def request_quote(market: OrderEnvironment) -> tuple[NodeCli, str]:
+    """Return bert's command line and the ID of a quote for 5.00 EUR with pickup."""
+    order_environment.run(market, SetShippingMethod, name="parcel", fee_minor=400, currency="EUR")
+    order = open_offline_cli(market.net, "bert").run_json("order", "buy", "anna", "flour=2", "--shipping", "pick-up")
+    market.net.start("bert")
+    market.post.deliver_all()
+    return open_offline_cli(market.net, "bert"), order["id"]
+
+
+def test_quote_is_placed_only_within_the_given_total(market: OrderEnvironment) -> None:
+    bert, order = request_quote(market)
+    place = ("order", "place", order, "--max-total")
+    assert "--max-total 5.00 --currency EUR`" in bert.invoke("order", "show", order).stdout
+    assert "The total is 5.00 EUR" in bert.run_failing(*place, "4.99", "--currency", "EUR")
+    assert "The total is 5.00 EUR" in bert.run_failing(*place, "500", "--currency", "JPY")
+    assert "The total is 9.00 EUR" in bert.run_failing(*place, "5", "--currency", "EUR", "--shipping", "parcel")
+    assert bert.run_json(*place, "5", "--currency", "EUR")["status"] == "ordered"
+
+
+def test_terminal_shows_the_total_before_placing(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    bert, order = request_quote(market)
+    monkeypatch.setattr("coopnode.shop.orders.cli.order.is_interactive", lambda: True)
+    assert "for 5.00 EUR" in bert.invoke("order", "place", order, stdin="n\n").output
+    assert bert.run_json("order", "show", order)["status"] == "quoted"
+    assert bert.invoke("order", "place", order, stdin="y\n").exit_code == 0
+    assert bert.run_json("order", "show", order)["status"] == "ordered"
+
+
+def test_quote_that_changes_during_the_confirmation_is_not_placed(
+    market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bert, order = request_quote(market)
+
+    def requote(*_args: object, **_options: object) -> bool:
+        market.net.start("bert")
+        market.post.execute("anna", send_quote_again)
+        market.net.stop("bert")
+        return True
+
+    def send_quote_again(tx: Transaction, context: NodeContext) -> None:
+        thread_id = bytes.fromhex(order)
+        seller_automation.send_quote(MessageBox(tx, context), thread_id, load_order(tx, thread_id))
+
+    monkeypatch.setattr("coopnode.shop.orders.cli.order.is_interactive", lambda: True)
+    monkeypatch.setattr("click.confirm", requote)
+    assert "has changed since you viewed it" in bert.run_failing("order", "place", order)

@@ -13,9 +13,10 @@ import click
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_discount_input, parse_price_input
+from coopnode.common.money import format_minor, parse_discount_input, parse_price_input
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.cli import output
-from coopnode.node.cli.context import CliContext, add_command, define_command
+from coopnode.node.cli.context import CliContext, add_command, define_command, is_interactive
 from coopnode.node.cli.operations import add_operation
 from coopnode.node.cli.option_types import CURRENCY
 from coopnode.protocol.decimals import Quantity
@@ -243,7 +244,7 @@ def buy_items(
     output.print_line(f"{outcome} Follow it with `coopnode order show {response.id[:SHORT_ID_LENGTH]}`.")
 
 
-@add_command(order, "place", "7c1f --shipping parcel")
+@add_command(order, "place", "7c1f --shipping parcel --max-total 200")
 @click.argument("name", metavar="ORDER")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: as chosen, or the first.")
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: as chosen, or the first.")
@@ -251,6 +252,9 @@ def buy_items(
     "--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: as requested, or the earliest."
 )
 @click.option("--purchase-order", help="Your own order number, which the invoice will state.")
+@click.option("--max-total", help="Order only if the total, including shipping, is at most this amount.")
+@click.option("--currency", type=CURRENCY, help="Currency of --max-total. Default: the configured currency.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @address_options("shipping-", "Shipping address, if the request had none")
 def place_order(
     state: CliContext,
@@ -260,10 +264,17 @@ def place_order(
     payment_method: str,
     date: str,
     purchase_order: str | None,
+    max_total: str | None,
+    currency: str | None,
+    yes: bool,
     **details: str,
 ) -> None:
-    """Accept a seller's quote and place the order."""
-    quote = state.execute(rpc_schemas.GetOrder(name, "buyer")).quote
+    """Accept a seller's latest quote and place the order.
+
+    The seller can replace a quote at any time. In a terminal you confirm the total; in a script, set --max-total.
+    """
+    seen = state.execute(rpc_schemas.GetOrder(name, "buyer"))
+    quote = seen.quote
     methods = [] if quote is None else [method.name for method in quote.shipping_methods]
     if shipping_method and shipping_method not in methods:
         raise InvalidInputError(
@@ -286,10 +297,31 @@ def place_order(
     if purchase_order:
         data["purchase_order_number"] = purchase_order
     address = parse_address_options(details, "shipping_")
+    version = None
+    if max_total is not None or (is_interactive() and not yes and not output.wants_json()):
+        version = seen.version
+        selected = None if quote is None else quote.selected_method
+        index = methods.index(shipping_method) if shipping_method else selected
+        if quote is not None and index is not None:  # Otherwise the node refuses this version of the order.
+            total = quote.shipping_methods[index].total
+            if max_total is None:
+                click.confirm(f"Order from {seen.member_name} for {total.text}?", abort=True, err=True)
+            else:
+                _check_total(total, max_total, currency or state.load_config().currency)
     view = state.execute_and_broadcast(
-        rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer", shipping_address=address)
+        rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer", version, shipping_address=address)
     )
     print_action_result(view, "place_order")
+
+
+def _check_total(total: PriceSchema, max_total: str, currency: str) -> None:
+    max_total_minor = parse_price_input(max_total, currency)
+    if total.currency != currency or total.minor > max_total_minor:
+        raise InvalidInputError(
+            "The total is {total}, but your limit is {limit}. Nothing was ordered.",
+            total=total.text,
+            limit=format_minor(max_total_minor, currency),
+        )
 
 
 @add_command(

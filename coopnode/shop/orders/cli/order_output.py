@@ -5,7 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 
 from coopnode.common.i18n import format_month
-from coopnode.common.money import format_minor
+from coopnode.common.money import format_amount, format_minor
 from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.schemas import UnitPriceSchema
 from coopnode.node.cli import output
@@ -192,8 +192,11 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
     if quote.reserved_until_ms:
         output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
     if view.side == BUYER:
-        name = quote.shipping_methods[quote.selected_method or 0].name
-        output.print_line(f"To accept: `coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
+        method = quote.shipping_methods[quote.selected_method or 0]
+        currency = method.total.currency
+        limit = f"--max-total {format_amount(method.total.minor, currency)} --currency {currency}"
+        command = f"coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{method.name}' {limit}"
+        output.print_line(f"To accept: `{command}`")
 
 
 def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
