@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
+from coopnode.common.authors import get_author, use_author
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import translate_message
 from coopnode.modules.goal_rooms import (
@@ -162,10 +163,9 @@ def perform_room_action(
     colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
     if colleague and normalize_username(colleague) in seats.list_invitable(tx, loaded.room, lead):
         loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", colleague))[0]
-    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, get_party_seat(author))
+    with use_author(user or get_author()):
+        loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, get_party_seat(author))
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
-    if request.action == "add_offer" and user and key:
-        tx.table(GoalRoomTable).set_offer_user(loaded.room_id, bytes.fromhex(key), user)
     view = views.serialize_room(tx, context, loaded.room, lead, user=user)
     needs_confirmation = False
     if request.action == "accept_offer" and not request.data.get("confirmation"):

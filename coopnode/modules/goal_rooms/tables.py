@@ -304,13 +304,9 @@ class GoalRoomTable(FeatureTable):
             "INSERT INTO room_offers (room, key, offer, status) VALUES (?, ?, ?, '')", (room_id, key, offer_id)
         )
 
-    def set_offer_user(self, room_id: bytes, key: bytes, username: str) -> None:
-        """Record which user has made an offer."""
-        self._upsert("room_offer_users", {"room": room_id, "key": key}, username=username)
-
     def list_offers_by_user(self, username: str) -> list[tuple[bytes, bytes, bytes]]:
         """Return (room ID, item key, offer ID) for the offers that a user has made."""
-        sql = "SELECT room, key, offer FROM room_offers JOIN room_offer_users USING (room, key) WHERE username = ?"
+        sql = "SELECT room, key, offer FROM room_offers JOIN offer_authors USING (offer) WHERE author = ?"
         return list(self._execute(f"{sql} ORDER BY room, key", (username,)))
 
     def list_offers(self, room_id: bytes) -> list[tuple[bytes, bytes]]:
@@ -377,7 +373,6 @@ class GoalRoomTable(FeatureTable):
             "room_guests",
             "room_link_holders",
             "room_offers",
-            "room_offer_users",
             "room_file_parts",
             "room_reminders",
             "rooms",

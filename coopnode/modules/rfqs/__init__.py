@@ -22,7 +22,7 @@ MODULE = Module(
     ],
     providers={"notification": {"rfq": "emails:build_notification"}},
     hooks={
-        "hooks": ["list_obligations", "list_tasks", "order_changed"],
+        "hooks": ["list_obligations", "list_tasks", "order_changed", "revoke_user_secrets"],
         "personal_data": ["erase_personal_data", "list_retained_records"],
         "handlers": ["room_entries_added"],
     },

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
+from coopnode.common.permissions import Permission
 from coopnode.modules.rfqs import company_requests, operations, postings, responses, service
 from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, ListRfqResponses
 from coopnode.modules.rfqs.tables import SentRfqTable
@@ -14,6 +15,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
 
@@ -41,3 +43,12 @@ def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.Me
     received = responses.list_rfq_responses(tx, context, ListRfqResponses()).received
     count = sum(response.room is None and response.is_rfq_open for response in received)
     yield state_hooks.MemberTask(_("Responses to your requests"), count, "/admin/rfqs", "purchasing:read")
+
+
+@state_hooks.revoke_user_secrets.implement
+def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lost: frozenset[Permission]) -> None:
+    """End the quotes of a user who may no longer make any. Their orders stay."""
+    if Permission.CUSTOMER_PRICES_WRITE in lost:
+        for offer in tx.table(OfferTable).list_by_author(username):
+            if offer.request_thread is not None:
+                tx.table(OfferTable).set_expiry(offer.offer_id, 0)

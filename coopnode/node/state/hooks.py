@@ -70,4 +70,4 @@ def node_started(tx: Transaction, context: NodeContext) -> None:
 
 @Hook
 def revoke_user_secrets(tx: Transaction, context: NodeContext, username: str, lost: frozenset[Permission]) -> None:
-    """Revoke the secret links that a user could read with the permissions that they have just *lost*."""
+    """Revoke the secret links and the offers that a user owes to the permissions that they have just *lost*."""

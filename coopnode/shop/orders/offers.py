@@ -14,6 +14,7 @@ from typing import cast
 
 import msgspec
 
+from coopnode.common.authors import get_author
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.node.catalog.unit_prices import get_quantity_step
@@ -99,6 +100,7 @@ def create_offer(
     validate_offer(offer)
     encoded = msgspec.json.encode(offer).decode()
     tx.table(OfferTable).add(OfferRow(offer_id, encoded, until_ms, get_party_member_id(buyer), request_thread))
+    tx.table(OfferTable).set_author(offer_id, get_author())
     return offer
 
 

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.permissions import Role
 from coopnode.modules.rfqs import company_requests, forms, operations
 from coopnode.modules.rfqs.comparison import RequestedItem, compute_needed_quantity, mark_lowest
 from coopnode.modules.rfqs.item_text import split_item
@@ -17,9 +18,10 @@ from coopnode.node.state import stock_ledger
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.users.rpc_schemas import RemoveUser, SetUser
 from tests.modules.companies.company_environment import ADMIN, CompanyEnvironment
 from tests.modules.rfqs.quoting import FLOUR_LINE, get_quote_id, quote, send, view
-from tests.support.admin_session import log_in_admin
+from tests.support.admin_session import log_in_admin, log_in_as
 from tests.support.html_pages import parse_page
 from tests.support.order_emails import render_seller_email
 from tests.support.order_environment import ADDRESS, FLOUR, run
@@ -250,3 +252,29 @@ def test_one_unlike_quote_does_not_remove_the_badge(env: CompanyEnvironment, ter
     answers = msgspec.convert([*get_request(env)["answers"], dearer], list[RfqAnswer])
     mark_lowest(answers)
     assert [answer.is_lowest for answer in answers] == [True, False, False]
+
+
+@pytest.mark.parametrize(
+    ("change", "status"),
+    [
+        ({}, "rejected"),
+        ({"is_disabled": True}, "rejected"),
+        ({"role": "accountant"}, "rejected"),
+        ({"role": "owner"}, "accepted"),
+    ],
+)
+async def test_quotes_of_former_staff_no_longer_bind(
+    env: CompanyEnvironment, change: dict[str, Any], status: str
+) -> None:
+    kept = ask(env, "10 kg flour")
+    quote(env, "anna", FLOUR_LINE)
+    order = ask(env, "20 kg flour")
+    async with serve_member(env.shop.net, "anna") as node:
+        manager = await log_in_as(node, Role.MANAGER)
+        await manager.post_form(f"/admin/orders/{order}/quote", **{"lines.0.item": "flour", "lines.0.price": "0.01"})
+        await node.perform(rpc(SetUser if change else RemoveUser), username="a-manager", **change)
+    restart(env, "anna")
+    env.shop.post.deliver_all()
+    for thread in (order, kept):
+        env.shop.send_event("bert", thread, "place_order")
+    assert [env.shop.view_order("anna", thread)["status"] for thread in (order, kept)] == [status, "accepted"]

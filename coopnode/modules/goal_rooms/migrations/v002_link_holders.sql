@@ -8,11 +8,3 @@ CREATE TABLE room_link_holders (
     email_entered_by TEXT NOT NULL,
     is_replacement INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
-
--- The user who made each of this member's offers.
-CREATE TABLE room_offer_users (
-    room BLOB NOT NULL,
-    key BLOB NOT NULL,
-    username TEXT NOT NULL,
-    PRIMARY KEY (room, key)
-) STRICT, WITHOUT ROWID;

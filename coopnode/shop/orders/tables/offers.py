@@ -23,7 +23,7 @@ class OfferRow(Struct, frozen=True):
 
 
 class OfferTable(FeatureTable):
-    """Access to the `offers` table."""
+    """Access to the `offers` and `offer_authors` tables."""
 
     def add(self, offer: OfferRow) -> None:
         """Store a new offer."""
@@ -41,6 +41,15 @@ class OfferTable(FeatureTable):
         """Record which order has accepted an offer."""
         self._execute("UPDATE offers SET order_thread = ? WHERE id = ?", (order_thread, offer_id))
 
+    def set_author(self, offer_id: bytes, author: str) -> None:
+        """Record who has made an offer."""
+        self._upsert("offer_authors", {"offer": offer_id}, author=author)
+
+    def list_by_author(self, author: str) -> list[OfferRow]:
+        """Return the offers that somebody has made."""
+        clauses = "WHERE id IN (SELECT offer FROM offer_authors WHERE author = ?) ORDER BY id"
+        return self._select(OfferRow, clauses, (author,))
+
     def set_expiry(self, offer_id: bytes, until_ms: int) -> None:
         """Change until when an offer can be ordered."""
         self._execute("UPDATE offers SET until_ms = ? WHERE id = ?", (until_ms, offer_id))
@@ -48,7 +57,9 @@ class OfferTable(FeatureTable):
     def delete(self, offer_id: bytes) -> None:
         """Delete an offer."""
         self._execute("DELETE FROM offers WHERE id = ?", (offer_id,))
+        self._execute("DELETE FROM offer_authors WHERE offer = ?", (offer_id,))
 
     def delete_unused(self, expired_before_ms: int) -> None:
         """Delete the offers that expired before the given time without an order."""
         self._execute("DELETE FROM offers WHERE order_thread IS NULL AND until_ms < ?", (expired_before_ms,))
+        self._execute("DELETE FROM offer_authors WHERE NOT EXISTS (SELECT 1 FROM offers WHERE id = offer)")

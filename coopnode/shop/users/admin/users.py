@@ -30,7 +30,7 @@ _USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
 _USER_LOCKED_OUT = flash(
     "user_locked_out",
     "The user is locked out. Check what they set up or knew: discount codes, feeds, tokens, webhooks, proxies "
-    "and your calendar link stay valid until you change them.",
+    "and your calendar link stay valid until you change them. Members whom they invited stay in goal rooms.",
 )
 
 

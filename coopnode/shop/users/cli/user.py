@@ -114,6 +114,7 @@ add_operation(
     user,
     rpc_schemas.RemoveUser,
     "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, licenses, invoice notes and proxies "
-    "of theirs stay: see `coopnode user audit --user {result.username}`.",
+    "of theirs stay, as do members whom they invited to goal rooms: see "
+    "`coopnode user audit --user {result.username}`.",
     "ben",
 )
