@@ -121,9 +121,9 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     for shop, kind in ((solar, "offer"), (heat, "goal"), (adviser, "help")):
         shop.rpc("rfq.respond", member=member, rfq="less energy", text=f"{shop.home.name} can", kind=kind)
     wait_until(lambda: len(bakery.rpc("rfq.responses")["received"]) == 3, "three responses")
-    for shop in (solar, heat, adviser):
-        await page.goto(f"{url}/admin/rfqs")
-        await page.get_by_role("button", name=f"Accept response {shop.home.name}").click()
+    bakery.rpc("rfq.accept", responses=["solar", "heat", "adviser"])
+    await page.goto(f"{url}/admin/rfqs")
+    await page.get_by_role("link", name="Open goal room").first.click()
     room_url = page.url
     room = room_url.rpartition("/")[2]
     await agree_on_goal(page, room, [solar, heat])
