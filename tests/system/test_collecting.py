@@ -38,8 +38,8 @@ class CollectingHistory:
         self.succeeded = Counter[str]()
 
     def step(self) -> None:
-        actions = (self.order, self.pay, self.change, self.remit, self.switch)
-        action = self.rng.choices(actions, (2, 5, 5, 2, 2))[0]
+        actions = (self.order, self.pay, self.change, self.discount, self.remit, self.switch)
+        action = self.rng.choices(actions, (2, 5, 4, 1, 2, 2))[0]
         with suppress(NodeError):
             action(self.rng.choice(self.carts[-3:]))
             self.succeeded[action.__name__] += 1
@@ -74,6 +74,9 @@ class CollectingHistory:
             moved_minor = -fields["amount_minor"]  # Nothing was collected, so the seller pays it.
         self.coop.env.send_event(seller, order, action, **fields)
         self.paid_minor += moved_minor
+
+    def discount(self, cart: JointCart) -> None:
+        self.coop.give_discount(self.rng.choice(list(cart.orders)), cart, 150)
 
     def remit(self, _cart: JointCart) -> None:
         amount = str(self.rng.randint(1, 30))

@@ -116,9 +116,11 @@ def _get_held_minor(tx: Transaction, local: hooks.LocalOrder) -> int:
 
 
 def _refund_surplus(local: hooks.LocalOrder, order: OrderState, max_minor: int) -> bool:
-    """Have the collector pay back what the order does not need, once its prices are settled. Return whether so."""
-    amount_minor = min(max_minor, order.collected_minor, -order.balance_due_minor)
-    if amount_minor <= 0 or order.pending_amendment or reprice_after_cancellation(local.mailbox, order):
+    """Have the collector pay back what the order does not need, even at proposed prices. Return whether so."""
+    proposed_minor = order.pending_amendment.body["total_minor"] if order.pending_amendment else 0
+    surplus_minor = -order.balance_due_minor - max(0, proposed_minor - order.total.total_minor)
+    amount_minor = min(max_minor, order.collected_minor, surplus_minor)
+    if amount_minor <= 0 or reprice_after_cancellation(local.mailbox, order):
         return False
     # With an ID, it counts once even if it is sent again after a restore.
     refund = recording.ReportedTransaction(

@@ -343,7 +343,7 @@ def _describe_collecting(order: OrderState, event: OrderEvent) -> str:
         receipts = iter_events(order, OrderEventKind.PAYMENT_RECEIPT)
         first = next((row for row in receipts if row.body["total_minor"] == event.body["total_minor"]), event)
         if first.message != event.message:
-            return _("The collecting shop has recorded a refund")
+            return _("The collecting shop has paid a refund for this cart")
         amount = _format_amount(order, event.body["total_minor"])
         return _("Receipt from the collecting shop: {amount} paid in all", amount=amount)
     amount = _format_amount(order, event.body["amount_minor"])

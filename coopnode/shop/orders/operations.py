@@ -450,6 +450,8 @@ def send_order_event(
     fields = _resolve_dates(mailbox.context, order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS:
         fields = _route_collected_money(mailbox, order, kind, fields)
+    if order.receipt_minor and kind is OrderEventKind.REFUND and not keep_price:
+        _require_refund_due(order, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
         seller_automation.check_can_accept(
             mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
@@ -536,6 +538,16 @@ def _route_collected_money(
         name=CatalogReader(mailbox.tx, mailbox.context).get_member_name(get_party_member_id(order.buyer)),
         reference=get_payment_reference(order),
     )
+
+
+def _require_refund_due(order: OrderState, fields: Mapping[str, Any]) -> None:
+    """Refuse to take a refund for a discount, since it may repeat one that has gone to the collector by itself."""
+    is_foreign = fields.get("currency", order.currency) != order.currency
+    if not is_foreign and fields.get("amount_minor", 0) > max(0, -order.balance_due_minor):
+        raise InvalidInputError(
+            "This is more than you have to refund. The collecting shop pays back canceled and returned goods. To give "
+            "a discount, edit the order."
+        )
 
 
 def _check_reminder(tx: Transaction, order: OrderState) -> None:

@@ -118,15 +118,9 @@ def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str,
 
     Call it before sending the `refund` event.
     """
-    # Handled on its own, the lower price would be refunded through the collector as well.
-    paused = {order.history[0].message.thread_id} - mailbox.paused_threads if order.is_collected else set()
-    mailbox.paused_threads |= paused
-    try:
-        with suppress(ProtocolError):  # sending the refund reports it
-            if (amendment := drafts.build_refund_discount(order, refund)) is not None:
-                send_seller_event(mailbox, order, amendment)
-    finally:
-        mailbox.paused_threads -= paused
+    with suppress(ProtocolError):  # sending the refund reports it
+        if (amendment := drafts.build_refund_discount(order, refund)) is not None:
+            send_seller_event(mailbox, order, amendment)
 
 
 def _record(

@@ -18,6 +18,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid
@@ -96,6 +97,9 @@ class CollectingCoop(TradingYear):
         """Let a seller cancel their order, or the `lines` of it, and approve the refund if their node has not."""
         if self.env.send_event(seller, cart.orders[seller], "cancel", **fields)["next_action"] == "refund":
             self.env.send_event(seller, cart.orders[seller], "refund")
+
+    def give_discount(self, seller: str, cart: JointCart, amount_minor: int) -> None:
+        self.run(seller, AmendOrder, order=cart.orders[seller], changes={"discount_minor": amount_minor})
 
     def get_balance(self, cart: JointCart) -> int:
         return int(self.run("bert", schemas.GetJointPayment, reference=cart.reference)["joint"]["balance_due"]["minor"])

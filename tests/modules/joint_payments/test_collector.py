@@ -40,6 +40,7 @@ from tests.modules.bills.billing_coop import COOP_IBAN
 from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart
 from tests.modules.stripe.card_shop import CardShop
+from tests.shop.orders.amending import amend
 from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
@@ -92,8 +93,7 @@ def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoo
     with pytest.raises(InvalidInputError, match="bert records this order's payments"):
         coop.env.send_event("anna", cart.orders["anna"], "confirm_payment")
     coop.import_transfer(cart, 3_570)
-    coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=500)
-    coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=100, method="cash")
+    coop.give_discount("anna", cart, 500)
     assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid", "paid"], -500)
     assert list_tasks(coop) == ["Joint payments to refund"]
     with pytest.raises(InvalidInputError, match="would be due back"):
@@ -671,7 +671,7 @@ def test_refund_is_the_collectors_also_while_money_waits_for_another_seller(coop
     history = [event.description for event in coop.view_as_buyer(cart.token)[1].history]
     assert history[-2:] == [
         "Refund of €11.90 approved, to be paid by the collecting shop",
-        "The collecting shop has recorded a refund",
+        "The collecting shop has paid a refund for this cart",
     ]
 
 
@@ -766,14 +766,38 @@ def test_seller_cannot_hide_a_receipt_behind_a_withheld_message(
     assert view["orders"][0]["amount"]["minor"] == 1_190
 
 
-@pytest.mark.parametrize("method", ["", "cash"])
-def test_collectors_goodwill_refund_of_their_own_order_counts_once(coop: CollectingCoop, method: str) -> None:
-    cart = coop.check_out(anna=1, bert=1)
-    coop.import_transfer(cart, 2_380)
-    fields = {"method": method} if method else {}
-    view = coop.env.send_event("bert", cart.orders["bert"], "refund", amount_minor=150, **fields)
-    assert [row["amount"]["minor"] for row in view["payment"]["transactions"]] == [1_190, -150]
-    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid"] * 2, 0 if method else -150)
+@pytest.mark.parametrize("name", ["anna", "bert"])
+@pytest.mark.parametrize("fields", [{}, {"method": "cash"}])
+def test_recording_the_refund_of_a_return_again_is_refused(
+    coop: CollectingCoop, name: str, fields: dict[str, str]
+) -> None:
+    cart = coop.check_out(**{name: 3}, cara=1)
+    coop.import_transfer(cart, 4_760)
+    coop.env.send_event(name, cart.orders[name], "shipment", status="ready")
+    coop.env.send_event(name, cart.orders[name], "receive_return", lines=[[0, 1]])
+    with pytest.raises(InvalidInputError, match="more than you have to refund"):
+        coop.env.send_event(name, cart.orders[name], "refund", amount_minor=1_190, **fields)
+    assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid"] * 2, -1_190)
+
+
+async def test_seller_sees_who_pays_the_refund(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
+    coop.cancel_and_refund("anna", cart, lines=[[0, 1]])
+    async with serve_member(coop.env.net, "anna") as node:
+        admin = await log_in_admin(node)
+        text = parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
+    assert "bert refunds €11.90" in text
+
+
+def test_proposed_price_holds_back_only_the_difference(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=3, bert=1)
+    coop.import_transfer(cart, 4_760)
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="35.70")
+    coop.env.send_event("anna", cart.orders["anna"], "cancel", lines=[[0, 2]])
+    amend(coop.env, cart.orders["anna"], ("PAN", "2"))
+    coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="35.70", repayment=True)
+    assert coop.get_balance(cart) == -1_190
 
 
 async def test_refund_that_is_due_does_not_hold_up_the_rest_of_the_order(coop: CollectingCoop) -> None:
@@ -830,7 +854,8 @@ def test_remittance_goes_on_the_order_that_was_paid_this_month(coop: CollectingC
     set_time(coop.env, "2028-01-05T09:00Z")
     coop.run("bert", schemas.RecordJointPayment, reference=late.reference, amount="11.89")
     coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.89")
-    coop.env.send_event("anna", late.orders["anna"], "refund", amount_minor=1_189)
+    coop.give_discount("anna", late, 1_189)
+    coop.env.send_event("anna", late.orders["anna"], "refund")
     (warning,) = coop.run("bert", schemas.GetJointPayment, reference=late.reference)["advances"]
     assert "no longer hold €11.89" in warning
 
@@ -854,9 +879,9 @@ def test_refund_goes_the_way_of_a_direct_payment_and_is_final_through_the_collec
     cart = coop.check_out(anna=1, cara=1)
     report_cash(coop, cart.orders["anna"], 1_190)
     coop.import_transfer(cart, 1_190)
-    for name, method in (("anna", "cash"), ("cara", "collector")):
-        view = coop.env.send_event(name, cart.orders[name], "refund", amount_minor=100)
-        assert view["payment"]["transactions"][-1]["method"] == method
+    view = coop.env.send_event("anna", cart.orders["anna"], "refund", amount_minor=100)
+    assert view["payment"]["transactions"][-1]["method"] == "cash"
+    coop.give_discount("cara", cart, 100)
     with pytest.raises(InvalidInputError, match="cannot be taken back"):
         coop.env.send_event("cara", cart.orders["cara"], "refund", amount_minor=-100)
 
