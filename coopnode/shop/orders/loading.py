@@ -6,6 +6,7 @@ Signed content is permanent, so customer data is kept in a separate, erasable pa
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any
@@ -75,7 +76,22 @@ def load_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) 
     if order is None:
         return CustomerDetails(), ""
     language = str((order.request or {}).get("language", ""))
-    return parse_customer_details(load_guest_details(tx, context, thread_id, order)), language
+    details = load_guest_details(tx, context, thread_id, order)
+    if not details.get("email") and order.placement is None:
+        # An order that ended unplaced has none, but the emails about its whole cart may be filed under it.
+        details = next(_iter_cart_details(tx, context, thread_id), details)
+    return parse_customer_details(details), language
+
+
+def _iter_cart_details(tx: Transaction, context: NodeContext, thread_id: bytes) -> Iterator[dict[str, Any]]:
+    """Yield the customer data of the other orders in a guest's cart that have an email address."""
+    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    for other in tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else ():
+        order = reduce_thread(load_thread(tx, other.thread_id))
+        if order is not None and other.thread_id != thread_id:
+            details = load_guest_details(tx, context, other.thread_id, order)
+            if details.get("email"):
+                yield details
 
 
 def load_guest_details(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> dict[str, Any]:

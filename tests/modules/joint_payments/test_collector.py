@@ -996,3 +996,17 @@ def test_buyer_is_not_asked_for_a_refund_that_was_paid_early(coop: CollectingCoo
     assert coop.view_as_buyer(cart.token)[0].joint_payment.payment.amount_due is None
     coop.switch_on("anna")
     assert (coop.get_balance(cart), coop.get_debt("anna")) == (0, 0)
+
+
+@pytest.mark.parametrize("name", ["anna", "cara"])
+def test_canceling_an_unanswered_order_loses_no_email_about_the_cart(coop: CollectingCoop, name: str) -> None:
+    context = coop.env.net["bert"].context
+    context.config = replace(context.config, smtp_server="127.0.0.1:1")
+    coop.env.net.offline.add(name)
+    cart = coop.check_out(anna=1, cara=1, bert=1)
+    send_as_buyer(coop, cart, cart.orders[name], OrderEventKind.CANCEL)
+    coop.import_transfer(cart, 2_380)
+    coop.env.net.clock.tick(60)
+    emails = [email for email in context.database.write(take_due_emails, context, "") if email.recipient]
+    assert "checkout" in [email.body["event"] for email in emails]
+    assert "bert received your payment of €23.80." in [email.subject for email in emails]
