@@ -34,6 +34,7 @@ MANIFEST = Manifest(
         "messages",
         "orders",
         "deferred_orders",
+        "offer_authors",
         "quote_reservations",
         "offers",
         "notifications",
