@@ -6,7 +6,6 @@ pages disclose.
 
 from __future__ import annotations
 
-import hmac
 from collections.abc import Iterator
 from contextlib import nullcontext
 
@@ -229,7 +228,7 @@ def find_subscription_page(tx: Transaction, context: NodeContext, subscription_i
     room_id = subscription_id[:-1]
     seat = subscription_id[-1]
     guest = tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)
-    if guest is None or not hmac.compare_digest(tag.encode(errors="replace"), seats.get_invitation_tag(guest).encode()):
+    if guest is None or not seats.is_current_invitation(guest, tag):
         return None
     token = seats.load_guest_token(tx, context, room_id, seat)
     return f"{PATH}/{token}" if token else None

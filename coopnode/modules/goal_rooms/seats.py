@@ -103,6 +103,11 @@ def get_subscription_id(room_id: bytes, seat: int) -> bytes:
     return room_id + bytes([seat])
 
 
+def is_current_invitation(guest: RoomGuestRow, tag: str) -> bool:
+    """Return whether an emailed invitation's tag belongs to the guest's current link."""
+    return hmac.compare_digest(tag.encode(errors="replace"), get_invitation_tag(guest).encode())
+
+
 def get_invitation_tag(guest: RoomGuestRow) -> str:
     """Return what ties an emailed invitation to the guest's current link. The first has none, as in release 0.3."""
     return guest.token_hash[:INVITATION_TAG_BYTES].hex() if guest.is_replacement else ""
