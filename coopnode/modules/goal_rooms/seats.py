@@ -10,6 +10,7 @@ which seat, so that a restore loses nothing.
 from __future__ import annotations
 
 import hashlib
+import hmac
 from base64 import urlsafe_b64encode
 from dataclasses import replace
 

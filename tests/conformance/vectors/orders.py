@@ -172,7 +172,9 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
     def weigh(thread: OrderThread, quantity: int | str, total_minor: int) -> OrderThread:
         return thread.from_seller("amend", changes=[{"line": 0, "quantity": quantity}], total_minor=total_minor)
 
-    def spread(quantity: str, allowance_minor: int, total_minor: int, **quote: bool) -> OrderThread:
+    def spread(
+        quantity: str, allowance_minor: int, total_minor: int, rise_minor: int = 0, **quote: bool
+    ) -> OrderThread:
         """Reweigh 0.5 kg at 20.00 with 2.20 off, after the seller has weighed it at 0.45 kg if *quantity* is 0.5."""
         price = {"unit_price_minor": 2_000, "allowance_minor": 440}
         thread = make_quoted(lines=[FLOUR | price | {"quantity": "0.5", "weight_tolerance_bp": 1_000}], **quote)
@@ -180,7 +182,8 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
         thread = thread.from_seller("accept", number="2027-00001")
         if quantity == "0.5":
             thread = weigh(thread, "0.45", 702)
-        change = {"line": 0, "quantity": quantity, "price": price | {"allowance_minor": allowance_minor}}
+        price = {"unit_price_minor": 2_000 + rise_minor, "allowance_minor": allowance_minor}
+        change = {"line": 0, "quantity": quantity, "price": price}
         return thread.from_seller("amend", changes=[change], total_minor=total_minor)
 
     fee = accepted.from_seller("amend", shipping={"fee_minor": 591}, total_minor=3_041)
@@ -192,6 +195,7 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
         ("fixed discount kept", "applies at once", spread("0.55", 400, 880, fixed_discount=True), "ok"),
         ("fixed discount reduced", "waits for consent", spread("0.55", 398, 881, fixed_discount=True), "ok"),
         ("fixed discount worn away", "waits for consent", spread("0.5", 396, 802, fixed_discount=True), "ok"),
+        ("fixed discount, dearer", "waits for consent", spread("0.55", 400, 891, 20, fixed_discount=True), "ok"),
         ("discount not quoted as fixed", "waits for consent", spread("0.55", 400, 880), "ok"),
         ("higher shipping fee", "waits for consent", fee, "ok"),
         ("substitute proposed", "waits for consent, although it is cheaper", proposed, "ok"),

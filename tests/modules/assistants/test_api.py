@@ -142,7 +142,7 @@ async def test_list_buys_the_least_that_can_be_ordered(shop: RunningNode) -> Non
     )
     assert "multiples of 0.25" in (await find_variant(shop, "feta"))["description"]["plain"]
     path = f"/cart/review?items={(await find_variant(shop, 'feta'))['id']}.0.75:1"
-    assert "0,75 kg" in (await shop.get(path, headers={"Accept-Language": "de"})).text
+    assert "0,75\u00a0kg" in (await shop.get(path, headers={"Accept-Language": "de"})).text
     totals = {"300 g gouda": 567, "1.1 kg feta": 1_250, "200 g ham": 498, "1 lb beef": 800, "2 l apple juice": 530}
     for text, amount in totals.items():
         plan = await call(shop, "plan_shopping_list", text=text)
