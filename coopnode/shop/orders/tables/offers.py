@@ -46,7 +46,7 @@ class OfferTable(FeatureTable):
         self._upsert("offer_authors", {"offer": offer_id}, author=author)
 
     def list_by_author(self, author: str) -> list[OfferRow]:
-        """Return the offers that somebody has made."""
+        """Return the offers that a user has made."""
         clauses = "WHERE id IN (SELECT offer FROM offer_authors WHERE author = ?) ORDER BY id"
         return self._select(OfferRow, clauses, (author,))
 
