@@ -183,9 +183,10 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     await page.get_by_label("Yes", exact=True).check()
     await page.get_by_label("Explain the outcome").fill("The bill is half of what it was.")
     await page.get_by_role("button", name="Close goal").click()
-    await page.locator("summary", has_text="Write testimonial solar").click()
-    await page.get_by_label("Comment (optional)").first.fill("They came when it snowed.")
-    await page.get_by_role("button", name="Submit testimonial").first.click()
+    solar_entry = page.locator("li", has=page.locator("summary", has_text="Write testimonial solar"))
+    await solar_entry.locator("summary").click()
+    await solar_entry.get_by_label("Comment (optional)").fill("They came when it snowed.")
+    await solar_entry.get_by_role("button", name="Submit testimonial").click()
     await expect(page.get_by_text("submitted", exact=True)).to_be_visible()
 
     wait_until(lambda: solar.rpc("testimonial.list")["testimonials"], "solar to have the testimonial")
