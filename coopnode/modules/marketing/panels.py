@@ -16,7 +16,7 @@ def home_page(page: PanelPage) -> Json:
 
 
 def proposal(page: PanelPage) -> Json:
-    """Return what voters need beside the text of a proposal to show a promotion: its image, and whether they match."""
+    """Return what voters need beside the text of a proposal about a promotion: its image, and whether they match."""
     text = page.values["text"]
     decision = parse_decision(text)
     if decision is None:

@@ -131,7 +131,7 @@ def get_code(campaign: SharedPromotion[CampaignContent]) -> str:
 
 
 class PromotionDecision(NamedTuple):
-    """What the first line of a proposal asks for. It approves nothing without `is_stated_in`."""
+    """What the first line of a proposal asks for. It decides nothing without `is_stated_in`."""
 
     promotion_id: str
     is_shown: bool
@@ -152,23 +152,21 @@ def format_approval(promotion: SharedPromotion[PromotionContent]) -> str:
 
 
 def format_stop(promotion: SharedPromotion[PromotionContent]) -> str:
-    """Return the text of a proposal that takes a promotion's approval away."""
+    """Return the only proposal text that takes a promotion's approval away."""
     return f"Stop showing the promotion {promotion.id} on every site.\n\n{_quote('Title', promotion.content.title)}"
 
 
 def is_stated_in(promotion: SharedPromotion[PromotionContent], text: str) -> bool:
-    """Return whether a proposal's text is the one that approves a promotion."""
-    return text.replace("\r\n", "\n") == format_approval(promotion)
+    """Return whether a proposal's text is one of the two that approve or stop a promotion."""
+    return text.replace("\r\n", "\n") in (format_approval(promotion), format_stop(promotion))
 
 
 def is_approved(promotion: SharedPromotion[PromotionContent], passed_texts: Iterable[str]) -> bool:
     """Return whether a promotion is approved, given the texts of the passed motions, oldest first."""
     is_shown = False
     for text in passed_texts:
-        if parse_decision(text) == PromotionDecision(promotion.id, is_shown=False):
-            is_shown = False
-        elif is_stated_in(promotion, text):
-            is_shown = True
+        if is_stated_in(promotion, text):
+            is_shown = parse_decision(text) == PromotionDecision(promotion.id, is_shown=True)
     return is_shown
 
 

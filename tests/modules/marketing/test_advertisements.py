@@ -13,7 +13,7 @@ from coopnode.modules.marketing.advertisements.service import choose_advertiseme
 from coopnode.modules.marketing.promotions import add_promotion, load_promotions
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.image_store import ImageStore
-from coopnode.protocol.catalog.promotions import AdvertisementContent, SharedPromotion, format_approval
+from coopnode.protocol.catalog.promotions import AdvertisementContent, SharedPromotion, format_approval, format_stop
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, ReverseJournalEntry
 from tests.support import voting
 from tests.support.admin_session import log_in_admin
@@ -131,6 +131,17 @@ async def test_proposal_that_misstates_an_advertisement_approves_nothing(coop: I
     text = propose(coop, "Bank", title="Cheapest rye")["text"].replace("Cheapest rye", "Loans")
     voting.run_poll(coop, {"anna": "yes", "bert": "yes"}, text=text)
     assert watch_rotation(coop) == []
+    poll = voting.open_poll(coop, "anna", text=text)
+    async with serve_member(coop, "bert") as node:
+        assert "This text differs" in parse_page(await (await log_in_admin(node)).get(f"/votes/{poll}")).text
+
+
+async def test_stop_that_names_another_title_ends_nothing(coop: InMemoryCoop) -> None:
+    approve(coop, propose(coop, "Bank"))
+    [advertisement] = load_advertisements(coop).values()
+    text = format_stop(advertisement).replace("Visit us", "Cheap junk")
+    voting.run_poll(coop, {"anna": "yes", "bert": "yes"}, text=text)
+    assert watch_rotation(coop) == ["Bank"] * 4
     poll = voting.open_poll(coop, "anna", text=text)
     async with serve_member(coop, "bert") as node:
         assert "This text differs" in parse_page(await (await log_in_admin(node)).get(f"/votes/{poll}")).text

@@ -62,6 +62,7 @@ def test_only_the_whole_content_approves_and_only_a_stop_ends_it() -> None:
     assert not promotions.is_approved(campaign, misstated)
     assert promotions.is_approved(campaign, [stop, show.replace("\n", "\r\n"), *misstated])
     assert not promotions.is_approved(campaign, [show, stop, *misstated])
+    assert promotions.is_approved(campaign, [show, stop.partition("\n")[0], stop.replace("Harvest", "Other")])
 
 
 def test_advertisement_cannot_leave_its_quotation() -> None:
