@@ -85,7 +85,8 @@ def require_funds(tx: Transaction, context: NodeContext, order: OrderState) -> b
 def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
     """Repeat the next receipt as a payment, from which invoices, emails and books follow, or refund a surplus."""
     order = local.order
-    if not order.receipt_minor:
+    # New prices come first: once the seller has sent anything, a cancellation counts as answered.
+    if not order.receipt_minor or reprice_after_cancellation(local.mailbox, order):
         return False
     for event, amount_minor, _billed_ms in iter_debt_changes(order):
         payment_id = status.get_receipt_id(event)
@@ -120,7 +121,7 @@ def _refund_surplus(local: hooks.LocalOrder, order: OrderState, max_minor: int) 
     proposed_minor = order.pending_amendment.body["total_minor"] if order.pending_amendment else 0
     surplus_minor = -order.balance_due_minor - max(0, proposed_minor - order.total.total_minor)
     amount_minor = min(max_minor, order.collected_minor, surplus_minor)
-    if amount_minor <= 0 or reprice_after_cancellation(local.mailbox, order):
+    if amount_minor <= 0:
         return False
     # With an ID, it counts once even if it is sent again after a restore.
     refund = recording.ReportedTransaction(

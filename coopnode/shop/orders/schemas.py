@@ -159,6 +159,7 @@ class AmendmentSchema(ApiResponse, frozen=True, kw_only=True):
     id: Annotated[str, describe_field("Send it as `amendment` with accept_amendment or reject_amendment.")]
     reason: str
     needs_consent: bool
+    declining_cancels: Annotated[bool, describe_field("If the buyer declines, what has not shipped is canceled.")]
     lines: tuple[AmendedLineSchema, ...]
     discount: AmountChangeSchema
     shipping_fee: AmountChangeSchema

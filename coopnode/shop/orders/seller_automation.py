@@ -94,8 +94,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and has_use and not is_waiting and _review(mailbox, terms, thread_id, order):
         return
-    if offers.is_split_by_buyer(order):  # Their node should have refused. A higher price could simply be declined.
-        cancellation = {"event": OrderEventKind.CANCEL.value, "reason": automatic_texts.OFFER_SPLIT}
+    if reason := _find_lost_terms(order):
+        cancellation = {"event": OrderEventKind.CANCEL.value, "reason": reason}
         sending.send_event(mailbox, order, OrderSide.SELLER, cancellation)
         return
     if body := repricing.reprice_after_cancellation(mailbox, order):
@@ -107,6 +107,13 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     details_email.queue_details(mailbox.tx, context, thread_id, order)
+
+
+def _find_lost_terms(order: OrderState) -> str:
+    """Return why the rest of an order that the buyer has partly canceled cannot be sold at its prices, or ""."""
+    if offers.is_split_by_buyer(order):  # Their node should have refused.
+        return automatic_texts.OFFER_SPLIT
+    return automatic_texts.REPRICING_DECLINED if repricing.is_repricing_declined(order) else ""
 
 
 def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:

@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.joint_payments import collector, hooks, seller
 from coopnode.modules.joint_payments import rpc_schemas as schemas
-from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.node.runtime.backups import other_copy
 from coopnode.node.runtime.rpc_schemas import MergeOtherCopy
@@ -107,9 +107,11 @@ def erase(coop: CollectingCoop, cart: JointCart) -> None:
     coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
 
 
-def send_as_buyer(coop: CollectingCoop, cart: JointCart, thread_id: str, kind: OrderEventKind) -> None:
+def send_as_buyer(
+    coop: CollectingCoop, cart: JointCart, thread_id: str, kind: OrderEventKind, **fields: object
+) -> None:
     coop.env.post.execute(
-        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, cart.token, thread_id, kind, {})
+        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, cart.token, thread_id, kind, fields)
     )
 
 
@@ -788,6 +790,23 @@ async def test_seller_sees_who_pays_the_refund(coop: CollectingCoop) -> None:
         admin = await log_in_admin(node)
         text = parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
     assert "bert refunds €11.90" in text
+
+
+@pytest.mark.parametrize("is_seller_away", [False, True])
+def test_buyer_cannot_keep_a_quantity_price_by_declining(coop: CollectingCoop, is_seller_away: bool) -> None:
+    pan = {"title": "Pan", "price_minor": 1_500, "price_tiers": [[3, 1_190]], "currency": "EUR", "tax_bp": 1_900}
+    coop.run("anna", AddListing, sku="PAN", listing=pan, quantity_milli=10**8)
+    cart = coop.check_out(anna=3, bert=1)
+    if is_seller_away:  # She then finds the receipt and the cancellation together.
+        coop.env.net.offline.add("anna")
+    coop.import_transfer(cart, 4_760)
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.CANCEL, lines=[[0, 2]])
+    coop.switch_on("anna")
+    assert coop.get_balance(cart) == 1_500 - 3_570
+    amendment = coop.env.view_order("anna", cart.orders["anna"])["pending_amendment"]["id"]
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.REJECT_AMENDMENT, amendment=amendment)
+    assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (-3_570, 0)
 
 
 def test_proposed_price_holds_back_only_the_difference(coop: CollectingCoop) -> None:

@@ -99,10 +99,19 @@ def test_partial_cancellation_loses_the_quantity_price(shop: OrderEnvironment) -
     shop.net.run_operation("anna", rpc(AddListing), sku="PAN", listing=listing, quantity_milli=100_000)
     shop.send_event("bert", order, "cancel", lines=[[0, 6]])
     assert shop.view_order("bert", order)["pending_amendment"]["total"]["after"]["minor"] == 4 * 400 + 1_190
-    assert answer(shop, order, "reject_amendment")["total"]["minor"] == 4 * 300 + 1_190
     view = shop.view_order("anna", order)
-    assert view["pending_amendment"] is None
     assert "minimum quantity" in str(view["warnings"])
+    shop.send_event("anna", order, "reject_amendment", amendment=view["pending_amendment"]["id"])
+    view = shop.view_order("bert", order)
+    assert (view["status"], view["total"]["minor"]) == ("accepted", 4 * 300 + 1_190), "the seller can waive it"
+
+
+def test_declining_the_price_for_the_rest_cancels_it(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("TILE", 10))
+    shop.send_event("bert", order, "cancel", lines=[[0, 6]])
+    assert shop.view_order("bert", order)["pending_amendment"]["declining_cancels"]
+    answer(shop, order, "reject_amendment")
+    assert (shop.view_order("bert", order)["status"], get_stock(shop, "TILE")) == ("canceled", 100)
 
 
 def test_sellers_own_cancellation_keeps_the_prices(shop: OrderEnvironment) -> None:

@@ -158,6 +158,23 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
     return None
 
 
+def is_repricing_declined(order: OrderState) -> bool:
+    """Return whether the buyer has refused the prices for the rest, and the seller has not amended or shipped since."""
+    if order.status is not OrderStatus.ACCEPTED:
+        return False
+    is_proposed = False
+    is_declined = False
+    for event in order.history:
+        if event.reason is not None:
+            continue
+        if event.kind in (OrderEventKind.AMEND, OrderEventKind.SHIPMENT):
+            is_proposed = event.body.get("reason") == automatic_texts.REPRICED
+            is_declined = False
+        elif event.kind is OrderEventKind.REJECT_AMENDMENT:
+            is_declined = is_proposed and event.side is OrderSide.BUYER
+    return is_declined
+
+
 def reprice_after_shortfall(mailbox: MessageBox, before: OrderState, order: OrderState) -> EventBody | None:
     """Return the amendment for goods that the seller has just canceled or not accepted, if the rest ships for less."""
     if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not order.total.shipping:
