@@ -24,7 +24,7 @@ from coopnode.shop.invoices import issuing, models, parties, requirements, setti
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import shorten_reference
 from coopnode.shop.invoices.models import BankAccount, DocumentKind, DocumentParty, Invoice, PaymentMeans
-from coopnode.shop.ledger.taxes import split_tax
+from coopnode.shop.ledger.jurisdictions import split_tax
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders.numbering import allocate_number
 from coopnode.shop.treasury import billing_statements, reports

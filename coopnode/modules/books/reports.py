@@ -15,8 +15,9 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
-from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
-from coopnode.shop.ledger.postings import is_value_added, post, sum_postings
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.jurisdictions import BookedTax, get_tax_office, is_value_added
+from coopnode.shop.ledger.postings import post, sum_postings
 from coopnode.shop.payments.views import get_kind_label
 from coopnode.shop.treasury.billing_statements import get_due_ms
 
@@ -221,8 +222,7 @@ def _sum_tax_due(entries: Iterable[LedgerEntry], home: str) -> ReportTable:
     for entry in entries:
         for posting in post(entry) if entry.tax_minor else ():
             if posting.account in _TAX_DUE[-1].accounts:
-                place, name = posting.subaccount
-                office = place[:2] if name == "HST" else place  # Canada has one return for GST and HST.
+                office = get_tax_office(posting.subaccount[0])
                 groups[office or home, entry.currency][posting.account] += posting.amount_minor
     rows = [
         _build_row([place], [accounts.get_place_name(place)], (column.sum(balances) for column in _TAX_DUE), currency)

@@ -12,17 +12,9 @@ from coopnode.common.money import format_tax_rate
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.orders.totals import TaxSubtotal
 from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.jurisdictions import BookedTax, assign_tax
 
 _AMOUNTS = ("net_minor", "tax_minor", "rounding_minor", "paid_minor", "deposit_minor")
-
-
-class BookedTax(Struct, frozen=True):
-    """One jurisdiction's part of an entry's tax. The rate is "0" if the entry is exempt from it."""
-
-    place: str
-    name: str
-    percent: str
-    tax_minor: int
 
 
 class LedgerEntry(Struct, frozen=True, omit_defaults=True):
@@ -119,14 +111,15 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
 
     def with_subtotal(self, subtotal: TaxSubtotal) -> LedgerEntry:
         """Return the entry with the taxes and amounts of a document's subtotal."""
+        taxes = (
+            BookedTax(part.tax.place, part.tax.name, format_tax_rate(part.tax.rate_bp), part.tax_minor)
+            for part in subtotal.parts
+        )
         return replace(
             self,
             tax_category=subtotal.tax.category.value,
             tax_percent=format_tax_rate(subtotal.tax.rate_bp),
-            named_taxes=tuple(
-                BookedTax(part.tax.place, part.tax.name, format_tax_rate(part.tax.rate_bp), part.tax_minor)
-                for part in subtotal.parts
-            ),
+            named_taxes=tuple(part for tax in taxes for part in assign_tax(tax)),
             net_minor=subtotal.net_minor,
             tax_minor=subtotal.tax_minor,
             rounding_minor=subtotal.rounding_minor,

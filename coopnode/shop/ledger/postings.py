@@ -7,15 +7,14 @@ from typing import NamedTuple
 
 from coopnode.protocol.orders.collecting import VIA_COLLECTOR, VIA_JOINT_PAYMENT
 from coopnode.shop.ledger.accounts import DEPOSITS, Account
-from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.jurisdictions import BookedTax, is_value_added
 from coopnode.shop.payments.status import PREPAID_CREDIT
 
 TREASURY_METHOD = "treasury"
 """The payment method of the co-op's entries."""
 OFFSET_METHOD = "offset"
 """That of a fee which is netted with the rest of a statement, so that it has no bank line of its own."""
-_RETAIL_SALES_TAX_PLACES = ("US", "CA-BC", "CA-MB", "CA-SK")
-"""Where a business does not get back the tax that it pays, unlike a VAT."""
 _CARRIED_OVER = (Account.RECEIVABLE, Account.PAYABLE, Account.COOP, Account.SHARE, Account.SUPPLIER_CREDIT)
 
 
@@ -51,11 +50,6 @@ def sum_postings(entries: Iterable[LedgerEntry], *accounts: Account) -> int:
 def is_deductible(purchase: LedgerEntry, tax: BookedTax) -> bool:
     """Return whether the buyer gets back one of a purchase's taxes."""
     return purchase.deducts_tax and is_value_added(tax)
-
-
-def is_value_added(tax: BookedTax) -> bool:
-    """Return whether a tax is a VAT or GST, and not a retail sales tax."""
-    return not tax.place.startswith(_RETAIL_SALES_TAX_PLACES)
 
 
 def _iter_postings(entry: LedgerEntry) -> Iterator[Posting]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
@@ -15,18 +14,13 @@ from msgspec.structs import replace
 from coopnode.common.money import format_tax_rate
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.shop.ledger.accounts import Account
-from coopnode.shop.ledger.entries import BookedTax, LedgerEntry, add_up
+from coopnode.shop.ledger.entries import LedgerEntry, add_up
+from coopnode.shop.ledger.jurisdictions import BookedTax, assign_tax, split_tax
 from coopnode.shop.ledger.periods import ONE_DAY, get_month
 from coopnode.shop.ledger.postings import is_deductible, sum_postings
 
 if TYPE_CHECKING:
     from coopnode.shop.taxes.table import TaxTable
-
-_GST_PERCENT = 5
-_PROVINCIAL_TAXES = {"CA-BC": ("PST", 7), "CA-MB": ("RST", 7), "CA-SK": ("PST", 6)}
-"""The name and percentage of each retail sales tax that is charged beside Canada's GST."""
-_HST_PERCENTS = ("13", "14", "15")
-_HST_PROVINCES = ("CA-NB", "CA-NL", "CA-NS", "CA-ON", "CA-PE")
 
 
 def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerEntry]:
@@ -53,23 +47,6 @@ def iter_postponed_input_tax(entries: Sequence[LedgerEntry]) -> Iterator[LedgerE
         yield replace(-due, type="input_tax_postponed")
         # On the same day the two cancel out, and undo a closed postponement whose date was wrong.
         yield replace(due, type="input_tax_due", day=day if get_month(day) > get_month(entry.day) else entry.day)
-
-
-def split_tax(place: str, percent: str, tax_minor: int) -> tuple[BookedTax, ...]:
-    """Return the taxes that a rate stands for by law in a state or province, if that is certain; else nothing."""
-    country, _, region = place.partition("-")
-    if country == "US" and tax_minor and re.fullmatch("[A-Z]{2}", region):
-        return (BookedTax(place, "", percent, tax_minor),)
-    if country == "CA" and percent == str(_GST_PERCENT):
-        return (BookedTax(country, "GST", percent, tax_minor),)
-    if place in _HST_PROVINCES and percent in _HST_PERCENTS:
-        return (BookedTax(place, "HST", percent, tax_minor),)
-    name, provincial_percent = _PROVINCIAL_TAXES.get(place, ("", 0))
-    if not name or percent != str(_GST_PERCENT + provincial_percent):
-        return ()
-    federal_minor = round(Fraction(tax_minor * _GST_PERCENT, int(percent)))
-    federal = BookedTax("CA", "GST", str(_GST_PERCENT), federal_minor)
-    return federal, BookedTax(place, name, str(provincial_percent), tax_minor - federal_minor)
 
 
 def split_combined_tax(bill: LedgerEntry, region: str) -> LedgerEntry:
@@ -102,7 +79,8 @@ def _list_own_taxes(bill: LedgerEntry, table: TaxTable) -> list[BookedTax]:
     if bill.place not in (table.origin.country, f"{table.origin.country}-{table.origin.region}"):
         return []
     rates = table.explain_rate(encode_decimal(Decimal(bill.tax_percent) * 100))
-    return [BookedTax(rate.place, rate.name, format_tax_rate(rate.tax_bp), 0) for rate in rates if rate.tax_bp]
+    taxes = (BookedTax(rate.place, rate.name, format_tax_rate(rate.tax_bp), 0) for rate in rates if rate.tax_bp)
+    return [part for tax in taxes for part in assign_tax(tax)]
 
 
 def _divide_tax(bill: LedgerEntry, taxes: Sequence[BookedTax]) -> LedgerEntry:

@@ -245,7 +245,8 @@ def _reconcile_own_rate(
         return general
     if not (own_bp or is_default) and matching[0].country == table.origin.country:
         return [replace(rate, tax_bp=0) for rate in general]
-    national = [replace(rate, tax_bp=0) if rate.region else rate for rate in general]
+    # GST may have been entered for the province.
+    national = [replace(rate, tax_bp=0) if rate.region and rate.name.upper() != "GST" else rate for rate in general]
     is_in_state = is_at_home or situation.destination.get("region") == table.origin.region
     if is_in_state and not (tax_class or is_default) and build_tax_fields(national).get("tax_bp") == own_bp:
         return national  # such as GST without PST. Other provinces exempt other goods.

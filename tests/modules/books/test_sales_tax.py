@@ -48,6 +48,16 @@ def test_invoices_and_report_keep_gst_and_pst_apart(columbia: OrderEnvironment) 
     assert b"liabilities:tax:CA-BC:PST,-7.70" in run(columbia, ExportBooks, period=year)["content"]
 
 
+@pytest.mark.parametrize("rows", [[("GST", "5"), ("PST", "7")], [("", "5"), ("", "7")], [("GST + PST", "12")]])
+def test_gst_that_was_entered_for_a_province_is_federal(env: OrderEnvironment, rows: list[tuple[str, str]]) -> None:
+    move_shop(env, "CA", "V6B 1A1")
+    for priority, (name, percent) in enumerate(rows, 1):
+        run(env, SetTaxRate, destination="CA-BC", percent=percent, name=name, priority=priority, registration="1")
+    invoice(env, "CA V8W 1A1")
+    year = get_day(env, 0)[:4]
+    assert report(env, "tax_due", year) == [("CA", 550, 0, 550, 550), ("CA-BC", 770, 0, 770, 770)]
+
+
 def test_certificates_and_rates_hold_for_their_place_and_days(texas: OrderEnvironment) -> None:
     run(texas, SetCustomerTerms, customer="bert", status="approved")
     certificate = {"customer": "bert", "place": "US-TX", "certificate": "320"}

@@ -8,7 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from coopnode.shop.ledger.accounts import Account
-from coopnode.shop.ledger.entries import BookedTax, LedgerEntry
+from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.jurisdictions import BookedTax
 from coopnode.shop.ledger.postings import post, sum_postings
 from coopnode.shop.ledger.taxes import iter_tax_settlements, name_taxes, split_combined_tax
 from coopnode.shop.taxes.models import DestinationRate, TaxOrigin
