@@ -242,18 +242,17 @@ def _matches_room(summary: RoomSummaryRow, text: str) -> bool:
 
 
 def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> schemas.HostedGuest:
-    """Return the guest matching a name prefix. Raises NotFoundError or InvalidInputError."""
+    """Return the guest with this name. Raises NotFoundError or InvalidInputError."""
     summaries = tx.table(GoalRoomTable).list_guest_summaries()  # Search all guests, not only the listed ones.
     guests = _iter_guests(tx, context, (summary for summary in summaries if _matches_room(summary, room)))
-    prefix = " ".join(name.split()).casefold()
-    matches = [guest for guest in guests if prefix and guest.name.casefold().startswith(prefix)]
-    matches = [guest for guest in matches if guest.name.casefold() == prefix] or matches
+    # Only the whole name counts. Once Chris is erased, repeating the request must not erase Christina.
+    matches = [guest for guest in guests if guest.name.casefold().split() == name.casefold().split()]
     if not matches:
         raise NotFoundError(
             "No guest '{name}' was found in a matching room. See `coopnode room guest list`.", name=truncate_input(name)
         )
     if len(matches) > 1:
-        raise InvalidInputError("Several guests match. Enter more of the name and the room ID.")
+        raise InvalidInputError("Several guests match. Enter the room ID.")
     return matches[0]
 
 

@@ -65,7 +65,7 @@ def test_erasure_leaves_nothing_in_any_data_directory(rooms: RoomEnvironment, re
     if requester == "guest":
         rooms.post.execute("bakery", guests.erase_by_token, token=room["access_token"])
     elif requester == "operator by name":
-        rooms.post.execute("bakery", rpc(EraseRoomGuest), room="draughty", guest="gil")
+        rooms.post.execute("bakery", rpc(EraseRoomGuest), room="draughty", guest="gil quibble")
     elif requester == "operator by address":
         erased = rooms.post.execute("bakery", rpc(EraseGuestData), email="GIL@quibble.example")
         assert erased == {"checkouts": 0, "rooms": 1, "reports": 0}

@@ -41,7 +41,7 @@ def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
     assert room_env.net.run_operation("bakery", rpc(ListRooms))["rooms"] == [], "bakery is not a participant"
     (guest,) = room_env.net.run_operation("bakery", rpc(ListRoomGuests))["guests"]
     assert (guest["name"], guest["role"], guest["title"]) == ("Greta Lind", "buyer", "A dry cellar")
-    result = room_env.post.execute("bakery", rpc(ResetGuestLink), room="a dry", guest="greta")
+    result = room_env.post.execute("bakery", rpc(ResetGuestLink), room="a dry", guest="greta lind")
     assert (is_link_valid(room_env, guest_room["access_token"]), is_link_valid(room_env, result["access_token"])) == (
         False,
         True,
@@ -70,14 +70,20 @@ def test_guest_beyond_the_list_limit_can_get_a_new_link(
 
 def test_only_the_host_can_issue_a_link(room_env: RoomEnvironment) -> None:
     guest_room = open_guest_room(room_env)
-    with pytest.raises(NotFoundError, match="No guest 'Greta'"):
-        room_env.net.run_operation("solar", rpc(ResetGuestLink), room=guest_room["room"], guest="Greta")
-    for room, guest in (("", "Greta"), ("A dry", ""), ("A wet", "Greta"), ("A dry", "Solar")):
+    with pytest.raises(NotFoundError, match="No guest 'Greta Lind'"):
+        room_env.net.run_operation("solar", rpc(ResetGuestLink), room=guest_room["room"], guest="Greta Lind")
+    for room, guest in (
+        ("", "Greta Lind"),
+        ("A dry", ""),
+        ("A wet", "Greta Lind"),
+        ("A dry", "Greta"),
+        ("A dry", "Solar"),
+    ):
         with pytest.raises(NotFoundError):
             room_env.net.run_operation("bakery", rpc(ResetGuestLink), room=room, guest=guest)
     open_guest_room(room_env, title="A dry roof")
     with pytest.raises(InvalidInputError, match="Several guests"):
-        room_env.net.run_operation("bakery", rpc(ResetGuestLink), room="A dry", guest="Greta")
+        room_env.net.run_operation("bakery", rpc(ResetGuestLink), room="A dry", guest="Greta Lind")
 
 
 def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
