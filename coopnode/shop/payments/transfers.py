@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
+from datetime import datetime
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.inputs import parse_date_ms
+from coopnode.common.inputs import parse_date
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -34,8 +35,9 @@ def build_transfer_file(
     is executed. Raises InvalidInputError if there is nothing to transfer or a seller's account is invalid.
     """
     now_ms = context.env.now_ms()
-    day = pain.to_utc_date(max(0, parse_date_ms(execution_date)) if execution_date else now_ms)
-    if day < pain.to_utc_date(now_ms):
+    today = datetime.fromtimestamp(now_ms // 1_000, context.config.zone).date()
+    day = parse_date(execution_date) if execution_date else today
+    if day < today:
         raise InvalidInputError("The date cannot be in the past.")
     transfers = []
     views = []
