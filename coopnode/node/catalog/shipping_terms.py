@@ -24,6 +24,7 @@ SHIPPING_KIND = "shipping"
 NO_PICKUP_KEY = b"no_pickup"
 """The key of the policy with which a seller turns pickup off."""
 _PREFIX = b"shipping/"
+_BRITISH_POSTCODE = re.compile(r"(?P<district>(?P<area>[A-Z]{1,2})\d[A-Z\d]?)(?P<sector>\d)[A-Z]{2}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,9 +73,10 @@ class ShippingTerms:
 
     def _serves(self, postcode: str) -> bool:
         postcode = normalize_postcode(re.sub(r"^(\d{5})-\d{4}$", r"\1", postcode))  # ZIP+4
-        return any(
-            postcode.startswith(code[:-1]) if code.endswith("*") else postcode == code for code in self.postcodes
-        )
+        names = [postcode]
+        if british := _BRITISH_POSTCODE.fullmatch(postcode):
+            names += [british["area"], british["district"], f"{british['district']} {british['sector']}"]
+        return any(postcode.startswith(code[:-1]) if code.endswith("*") else code in names for code in self.postcodes)
 
 
 def normalize_postcode(postcode: str) -> str:

@@ -38,6 +38,8 @@ from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
 MAX_CAPACITY = 1_000_000
+_BRITISH_AREA = re.compile(r"[A-Z]{1,2}(\d[A-Z\d]?( \d)?)?")
+"""A postcode area, district or sector: LS, LS1 or LS1 4."""
 
 
 def set_shipping_method(tx: Transaction, context: NodeContext, request: schemas.SetShippingMethod) -> PublishResult:
@@ -65,7 +67,15 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: schemas.
 
 def _parse_postcode(text: str, countries: Sequence[str]) -> str:
     """Return an entry of a delivery area. A range or several codes in one would silently match nothing."""
-    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9 -]{0,9}|[A-Za-z0-9]{1,9}\*", text := text.strip()):
+    text = " ".join(text.split())
+    if "GB" in countries and _BRITISH_AREA.fullmatch(text.upper()):
+        return text.upper()
+    if "GB" in countries and re.fullmatch(r"[A-Z]{1,2}\d ?\*|[A-Z]\*", text.upper()):
+        # LS1* would also match LS17, and L* all of LS.
+        raise InvalidInputError("'{text}' would also match other places. Leave out the *.", text=text).for_field(
+            "postcodes"
+        )
+    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9 -]{0,9}|[A-Za-z0-9]{1,9}\*", text):
         if text.endswith("*"):
             return shipping_terms.normalize_postcode(text) + "*"
         for country in countries:

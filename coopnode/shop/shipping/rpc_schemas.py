@@ -77,7 +77,7 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     """Whether the fees include tax."""
 
     postcodes: tuple[str, ...] = ()
-    """Deliver only to these postal codes. A final `*` matches any ending."""
+    """Deliver only to these postal codes, or British districts such as LS1. A final `*` matches any ending."""
 
 
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):

@@ -6,12 +6,24 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.node.catalog.shipping_terms import ShippingTerms
 from tests.support.cli_runner import NodeCli
 
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:
     return NodeCli(tmp_path).init_node()
+
+
+def test_british_delivery_area_is_given_by_area_district_or_sector(member: NodeCli) -> None:
+    van = ("shipping", "set", "van", "--fee", "3", "--country", "GB")
+    assert "would also match other places" in member.run_failing(*van, "--postcode", "LS1*")
+    member.run_json(*van, "--postcode", "ls1", "--postcode", "LS2 7", "--postcode", "B", "--postcode", "LS6 1AN")
+    [method] = member.run_json("shipping", "list")["shipping_methods"]
+    terms = ShippingTerms(b"van", "van", 300, "GBP", postcodes=tuple(method["postcodes"]))
+    served = ["LS1 4AP", "ls27ew", "B33 8TH", "LS6 1AN"]
+    others = ["LS17 8AA", "LS14 1AP", "LS2 9JT", "LS27 7EW", "BD1 1HY", "LS6 1AP"]
+    assert [code for code in served + others if terms.can_ship_to(None, "GB", "GB", code)] == served
 
 
 def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None:
