@@ -118,8 +118,7 @@ def _get_held_minor(tx: Transaction, local: hooks.LocalOrder) -> int:
 
 def _refund_surplus(local: hooks.LocalOrder, order: OrderState, max_minor: int) -> bool:
     """Have the collector pay back what the order does not need, even at proposed prices. Return whether so."""
-    proposed_minor = order.pending_amendment.body["total_minor"] if order.pending_amendment else 0
-    surplus_minor = -order.balance_due_minor - max(0, proposed_minor - order.total.total_minor)
+    surplus_minor = -order.balance_due_minor - status.get_proposed_increase_minor(order)
     amount_minor = min(max_minor, order.collected_minor, surplus_minor)
     if amount_minor <= 0:
         return False

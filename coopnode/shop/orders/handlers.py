@@ -207,7 +207,8 @@ def _get_next_seller_action(order: OrderState) -> str:
     if order.reported_paid_minor > order.paid_minor and not order.is_collected:
         return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
-    if order.foreign_balances or (payment_status.get_balance_minor(order) < 0 and not is_negotiating):
+    surplus_minor = -payment_status.get_balance_minor(order) - payment_status.get_proposed_increase_minor(order)
+    if order.foreign_balances or (surplus_minor > 0 and not is_negotiating):
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value

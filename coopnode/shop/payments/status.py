@@ -160,6 +160,12 @@ def have_goods_left(order: OrderState) -> bool:
     return any(row.status is not ShipmentStatus.READY or row.received for row in order.shipments)
 
 
+def get_proposed_increase_minor(order: OrderState) -> int:
+    """Return what the change that waits for the buyer would add to the total. That much is not worth refunding yet."""
+    pending = order.pending_amendment
+    return max(0, pending.body["total_minor"] - order.total.total_minor) if pending else 0
+
+
 def get_balance_minor(order: OrderState) -> int:
     """Return what the buyer owes or, if negative, gets back. They do not get back a late payment of a closed debt."""
     balance_minor = order.balance_due_minor - _get_unacknowledged_minor(order)

@@ -803,7 +803,9 @@ def test_buyer_cannot_keep_a_quantity_price_by_declining(coop: CollectingCoop, i
     send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.CANCEL, lines=[[0, 2]])
     coop.switch_on("anna")
     assert coop.get_balance(cart) == 1_500 - 3_570
-    amendment = coop.env.view_order("anna", cart.orders["anna"])["pending_amendment"]["id"]
+    view = coop.env.view_order("anna", cart.orders["anna"])
+    assert view["next_action"] == "", "the new price needs what is left"
+    amendment = view["pending_amendment"]["id"]
     send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.REJECT_AMENDMENT, amendment=amendment)
     assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
     assert (coop.get_balance(cart), coop.get_debt("anna")) == (-3_570, 0)
