@@ -120,7 +120,7 @@ def choose_priority(rates: Sequence[DestinationRate], new: DestinationRate, *, c
     is_same_area = all(rate.region == new.region and rate.postcodes == new.postcodes for rate in others)
     if is_same_area and len({rate.priority for rate in others}) == 1 and (can_replace or not new.name):
         return others[0].priority
-    unused = min(max(rate.priority for rate in others) + 1, MAX_LINE_TAXES)
+    unused = min(set(range(1, MAX_LINE_TAXES)) - {rate.priority for rate in others}, default=MAX_LINE_TAXES)
     # A row that starts later may be meant to succeed the other.
     if is_same_area and not can_replace and all(rate.name and rate.from_ms == new.from_ms for rate in (new, *others)):
         return unused
