@@ -60,6 +60,7 @@ _CURRENCY_SYMBOLS: dict[str, tuple[str, ...]] = {
 _ABBREVIATIONS = frozenset({"rs", "fr", "sfr", "kr"})
 _SPACES = str.maketrans(dict.fromkeys("\u00a0\u202f\u2009\t", " ") | {"\u2019": "'", "\u2212": "-"})
 _PLAIN_PRICE = re.compile(r"[0-9]{1,7}[.,][0-9]{2}")
+_PENCE = re.compile(r"([0-9]{1,3}) ?p")
 _NUMBER = re.compile(r"[0-9]+(?:[., '][0-9]+)*")
 _FIGURE = re.compile(r"(?P<sign>-?)(?P<number>\+?[.,]?[0-9](?:[0-9.,' ]*[0-9])?) ?(?P<magnitude>[A-Za-z]*)")
 _MONEY = re.compile(
@@ -87,6 +88,8 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     places = currency_exponent(currency)
     if places == 2 and _PLAIN_PRICE.fullmatch(text):  # most prices of a large import
         return int(text[:-3] + text[-2:])
+    if currency == "GBP" and (pence := _PENCE.fullmatch(text.strip())):
+        return int(pence[1])
     if places == 0:
         separators: str | None = ""
     elif decimal is None and places > 2:
@@ -206,9 +209,16 @@ def parse_quantity(text: str, *, decimal: str | None = None) -> int:
 
 
 def parse_typed_quantity(text: str) -> int:
-    """Like `parse_quantity`, for a form's field. It accepts all that `format_milli` returns."""
-    # "1,000" may mean a thousand. Forms never fill in trailing zeros, so their own values are not ambiguous.
-    return parse_quantity(text, decimal=None if text.strip().endswith("0") else ".,")
+    """Like `parse_quantity`, for a field or an option. It accepts all that `format_milli` returns.
+
+    The locale's decimal separator is not ambiguous, so that a scale's "2.750" can be typed as it reads.
+    """
+    separators = i18n.format_decimal("0.5").strip("05")
+    if not text.strip().endswith("0"):
+        separators += "."  # Forms fill in a point in every locale, but never trailing zeros.
+    elif i18n.get_locale_tag() == i18n.ENGLISH:
+        separators = ""  # Without a region, this may be a German shop, where "1.000" is a thousand.
+    return parse_quantity(text, decimal=separators if any(char in separators for char in text) else None)
 
 
 def parse_quantity_input(text: str) -> decimals.Quantity:

@@ -82,3 +82,9 @@ async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> No
         await page.locator("[name=quantity0]").fill("79")
         await page.locator("[name=quantity0]").press("Enter")
         await expect(page.get_by_text(answer).first).to_be_visible()
+
+    await page.goto(f"{shop.url}/admin/stock?q=eggs")
+    for text, answer in (("9,125", "is ambiguous"), ("9.125", "79 → 9.125"), ("+2.375", "9.125 → 11.5")):
+        await inline.fill(text)
+        await inline.press("Enter")
+        await expect(page.locator("#save-status")).to_contain_text(answer)

@@ -14,7 +14,7 @@ def parse_stock_change(sku: str, text: str, *, field: str = "") -> StockChange:
     number = text.strip()
     sign = SIGNS.get(number[:1], 0)
     try:
-        milli = money.parse_quantity(number[1:].strip() if sign else number)
+        milli = money.parse_typed_quantity(number[1:].strip() if sign else number)
     except ParseError as error:
         raise InvalidInputError(
             "{reason:sentence} Enter the stock quantity as a number, such as 12 or 2.5, or a change, such as +5 or -2.",

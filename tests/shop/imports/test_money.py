@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coopnode.common import i18n
 from coopnode.common.errors import ParseError
 from coopnode.common.money import (
     currency_exponent,
@@ -16,6 +17,7 @@ from coopnode.common.money import (
     parse_number,
     parse_price,
     parse_quantity,
+    parse_typed_quantity,
 )
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
@@ -187,3 +189,29 @@ def test_invalid_quantity_is_rejected(text: str) -> None:
 
 def test_number_keeps_full_precision() -> None:
     assert str(parse_number("0.1234567890123456789")) == "0.1234567890123456789"
+
+
+@pytest.mark.parametrize(
+    ("locale", "country", "text", "expected_milli"),
+    [
+        ("en", "GB", "2.750", 2_750),
+        ("en", "GB", "1,125", None),
+        ("de", "DE", "2,750", 2_750),
+        ("de", "DE", "2.745", 2_745),  # as a form fills it in
+        ("de", "DE", "1.000", None),
+        ("en", "DE", "1.000", None),
+    ],
+)
+def test_typed_quantity_follows_the_locale(locale: str, country: str, text: str, expected_milli: int | None) -> None:
+    with i18n.use_locale(locale), i18n.use_country(country):
+        if expected_milli is None:
+            with pytest.raises(ParseError, match="ambiguous"):
+                parse_typed_quantity(text)
+        else:
+            assert parse_typed_quantity(text) == expected_milli
+
+
+def test_pence_are_a_price_only_in_pounds() -> None:
+    assert parse_price("85p", "GBP") == 85
+    with pytest.raises(ParseError):
+        parse_price("85p", "EUR")

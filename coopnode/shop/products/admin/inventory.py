@@ -12,7 +12,7 @@ from aiohttp import web
 from yarl import URL
 
 from coopnode.common import money
-from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
@@ -36,6 +36,7 @@ EDITOR_PATH = f"{INVENTORY_PATH}/product"
 MAX_CATEGORIES = 500
 """Categories offered in filters and suggestions."""
 _STATUSES = {"published": True, "unpublished": False}
+_STOCK_REFUSALS = ("insufficient_stock", "untracked_stock")
 _PRODUCTS_DELETED = flash("products_deleted", "The selected products have been deleted.")
 _PRODUCTS_UPDATED = flash("products_updated", "The selected products have been updated.")
 EXPORT_CHOICES = (("csv", "CSV"), ("ndjson", "NDJSON"), ("google", "Google Merchant"), ("dfc", "DFC"), ("ubl", "UBL"))
@@ -77,10 +78,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def set_quantity(request: web.Request, form: Form) -> web.StreamResponse:
         """Set or adjust a listing's stock. Returns JSON to scripts and a redirect to forms."""
+        wants_json = "application/json" in request.headers.get("Accept", "")
+        try:
+            return await save_quantity(request, form, wants_json=wants_json)
+        except NodeError as error:
+            if not wants_json or not (isinstance(error, InvalidInputError) or error.code in _STOCK_REFUSALS):
+                raise
+            return web.json_response({"error": error.message.translate()}, status=error.status)
+
+    async def save_quantity(request: web.Request, form: Form, *, wants_json: bool) -> web.StreamResponse:
         change = parse_stock_change(form.get("sku", ""), form.get("quantity", ""))
         counted_at_ms = read_integer(form, "counted_at_ms")
         context = admin.node.context
-        wants_json = "application/json" in request.headers.get("Accept", "")
         counted = [change.sku] if change.delta_milli is None else []
         if recounts := await admin.node.read(find_recounts, context, counted, counted_at_ms):
             if not wants_json:
@@ -168,7 +177,7 @@ def list_categories(tx: Transaction) -> list[str]:
 def parse_stock_quantity(text: str) -> int:
     """Parse a stock quantity into thousandths. Raises InvalidInputError."""
     try:
-        return money.parse_quantity(text.strip())
+        return money.parse_typed_quantity(text)
     except ParseError as error:
         raise InvalidInputError("Enter the stock quantity as a number, such as 12 or 2.5.") from error
 

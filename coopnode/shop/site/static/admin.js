@@ -15,8 +15,11 @@ async function saveQuantity(form) {
       body: new URLSearchParams(new FormData(form)),
       headers: { Accept: "application/json" },
     });
-    if (!response.ok) throw new Error(response.statusText);
     const result = await response.json();
+    if (!response.ok) {
+      showProblem(form, result.error ?? statusMessage.dataset.failed);
+      return;
+    }
     form.elements.counted_at_ms.value = result.counted_at_ms;
     if (!result.saved) {
       input.value = input.defaultValue = "";
