@@ -26,7 +26,7 @@ class ShopConnector(Protocol):
     def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:
         """Change a product's stock at `location` by `change` pieces (negative for a sale).
 
-        Each `idempotency_key` is applied once. Returns the new quantity, or "" if stock is not tracked.
+        Each `idempotency_key` is applied once. Returns the new total of all locations, or "" if stock is not tracked.
         """
 
 

@@ -1,7 +1,7 @@
 """Connector for the Shopify GraphQL Admin API.
 
 Variants are mapped to the columns of Shopify's CSV export and parsed by that importer, so switching from files to the
-API only adds per-location stock. Requests are paced according to Shopify's cost-based rate limit.
+API only adds the stock of all locations. Requests are paced according to Shopify's cost-based rate limit.
 
 Reference: GraphQL Admin API 2026-10 (products, productVariants, inventoryAdjustQuantities). Scopes: read_products,
 read_inventory, read_locations, and write_inventory for sales write-back.
@@ -10,7 +10,7 @@ read_inventory, read_locations, and write_inventory for sales write-back.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 from urllib.parse import urlencode
@@ -121,19 +121,19 @@ class ShopifyConnector:
         return current.to_text()
 
     def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:
-        """Adjust a variant's stock and return the new quantity, or "" if it is not tracked.
+        """Adjust a variant's stock and return the new quantity at all locations, or "" if it is not tracked.
 
         Shopify applies each `idempotency_key` only once.
         """
         item_id = f"gid:{remote_id.partition('gid:')[2]}"
         yield from self._connect()
-        level = yield from self._fetch_inventory_level(item_id, location)
-        if level is None:
+        levels = yield from self._fetch_inventory_levels(item_id)
+        if levels is None:
             return ""
         delta = {
             "delta": change,
             "inventoryItemId": item_id,
-            "locationId": level["location"]["id"],
+            "locationId": self._choose_location(levels, location),
             # Apply the delta regardless of concurrent sales.
             "changeFromQuantity": None,
         }
@@ -144,8 +144,8 @@ class ShopifyConnector:
             raise FeedSourceError(
                 "The shop rejected the stock change. Check that the credentials have the write_inventory scope."
             )
-        level = yield from self._fetch_inventory_level(item_id, location)
-        return "" if level is None else str(_available_quantity(level))
+        levels = yield from self._fetch_inventory_levels(item_id)
+        return "" if levels is None else str(_sum_available(levels))
 
     def _connect(self) -> Steps[tuple[Json, FeedResponse]]:
         """Authenticate, find the main location, and return the result of `_SHOP_QUERY` with its response."""
@@ -194,15 +194,21 @@ class ShopifyConnector:
                 return
             after = page["pageInfo"]["endCursor"]
 
-    def _fetch_inventory_level(self, item_id: str, location: str) -> Steps[Json | None]:
-        """Return a variant's inventory level at a location, or None if it is not tracked."""
+    def _fetch_inventory_levels(self, item_id: str) -> Steps[list[Json] | None]:
+        """Return a variant's inventory level at each location, or None if it is not tracked."""
         item = (yield from self._query(_LEVELS_QUERY, {"id": item_id}))["inventoryItem"]
-        if item is None or not item["tracked"]:
-            return None
-        for candidate in item["inventoryLevels"]["nodes"]:
-            if _location_name(candidate, self._main_location_id) == location:
-                level: Json = candidate
-                return level
+        return item["inventoryLevels"]["nodes"] if item and item["tracked"] else None
+
+    def _choose_location(self, levels: list[Json], location: str) -> str:
+        """Return the ID of the named location, or else of the main or first one that stocks the variant.
+
+        Quantities play no part, because a retry must send the same request.
+        """
+        for level in levels:
+            if _location_name(level, self._main_location_id) == location:
+                return str(level["location"]["id"])
+        if levels and not location:
+            return str(min(level["location"]["id"] for level in levels))
         raise FeedSourceError(
             "The shop does not stock this product at location '{location}'.", location=location or Message("main")
         )
@@ -273,7 +279,7 @@ class ShopifyConnector:
             return listing
         if variant["taxable"]:
             listing.listing["tax_included"] = not self._prices_exclude_tax
-        stock = tuple(_parse_stock(variant, self._main_location_id))
+        stock = _parse_stock(variant)
         return replace(listing, stock=stock) if stock else listing
 
 
@@ -307,20 +313,19 @@ def _to_export_row(variant: Json) -> TableRow:
     return TableRow(number, number, {column: str(value).strip() for column, value in cells.items() if value})
 
 
-def _parse_stock(variant: Json, main_location_id: str) -> Iterator[ImportedStockLevel]:
-    """Yield the stock at each location, or nothing if it is not tracked."""
+def _parse_stock(variant: Json) -> tuple[ImportedStockLevel, ...]:
+    """Return the stock of all locations together, or nothing if it is not tracked."""
     if not variant["inventoryItem"]["tracked"]:
-        return
-    for level in variant["inventoryItem"]["inventoryLevels"]["nodes"]:
-        available = _available_quantity(level)
-        if available <= 0 and variant.get("inventoryPolicy") == "CONTINUE":
-            yield ImportedStockLevel(_location_name(level, main_location_id), available=True)
-        else:
-            yield ImportedStockLevel(_location_name(level, main_location_id), quantity_milli=max(0, available) * 1_000)
+        return ()
+    available = _sum_available(variant["inventoryItem"]["inventoryLevels"]["nodes"])
+    if available <= 0 and variant.get("inventoryPolicy") == "CONTINUE":
+        return (ImportedStockLevel(available=True),)
+    return (ImportedStockLevel(quantity_milli=max(0, available) * 1_000),)
 
 
-def _available_quantity(level: Json) -> int:
-    return sum(entry["quantity"] for entry in level["quantities"])
+def _sum_available(levels: list[Json]) -> int:
+    """A location that has sold more than it had is negative, and takes from the others."""
+    return sum(entry["quantity"] for level in levels for entry in level["quantities"])
 
 
 def _location_name(level: Mapping[str, Any], main_location_id: str) -> str:

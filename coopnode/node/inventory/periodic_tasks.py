@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from coopnode.node.inventory import stock_locations
 from coopnode.node.inventory.hooks import advance_import
 from coopnode.node.state.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.node.state.host import NodeHost
+from coopnode.node.state.own_records import CHECK_LOCATIONS_KEY
+from coopnode.node.state.publisher import PublisherPhase
 from coopnode.node.state.supervision import idle, report_progress
 from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
@@ -12,6 +17,7 @@ from coopnode.node.storage.tables.imports import GARBAGE_KEY
 
 MAX_WAIT_S = 2.0
 """How soon a new price schedule, or an import whose client has gone, is noticed."""
+_PRODUCTS_PER_MERGE = 2_000
 
 
 def get_wait_s(tx: Transaction, context: NodeContext) -> float | None:
@@ -40,16 +46,38 @@ def catch_up(context: NodeContext) -> None:
         context.write_offline(run_due_work, context)
 
 
+async def _merge_locations(host: NodeHost) -> None:
+    """Put the stock that release 0.3 kept at named locations on sale. Writes nothing on an ordinary start."""
+    context = host.context
+    if await host.read(lambda tx: tx.meta.get(CHECK_LOCATIONS_KEY)):
+        await host.write(lambda tx: tx.meta.set(CHECK_LOCATIONS_KEY, None))
+    products = list((await host.read(stock_locations.find_named_locations, context)).items())
+    for start in range(0, len(products), _PRODUCTS_PER_MERGE):
+        batch = products[start : start + _PRODUCTS_PER_MERGE]
+        await host.run_action(partial(stock_locations.merge_locations, context=context, products=batch))
+        report_progress()
+
+
 async def run_inventory_tasks(host: NodeHost) -> None:
     """Do the work whenever it is due, starting with what became due while the node was off. Runs forever."""
 
     def get_progress(tx: Transaction) -> bytes | None:
         return tx.meta.get(PUBLISHING_PAUSED_KEY)
 
+    def get_work(tx: Transaction) -> tuple[float | None, bool]:
+        # Also at each start, since release 0.3 may have run in between. An outdated catalog would undo sales.
+        is_merge_due = not has_merged or tx.meta.get(CHECK_LOCATIONS_KEY) is not None
+        is_current = host.context.publisher.phase is PublisherPhase.READY
+        return get_wait_s(tx, host.context), is_merge_due and is_current
+
+    has_merged = False
     watcher = host.context.wakeups.watch(NodeChange.DATA)
     while True:
-        wait_s = await host.read(get_wait_s, host.context)
-        if wait_s != 0:
+        wait_s, is_merge_due = await host.read(get_work)
+        if wait_s != 0 and is_merge_due:
+            await _merge_locations(host)
+            has_merged = True
+        elif wait_s != 0:
             await watcher.wait(wait_s, min_interval_s=MAX_WAIT_S)
             # Leave an import to its client while that makes progress. Otherwise a sale would wait for a step of each.
             previous = None

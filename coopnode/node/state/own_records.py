@@ -19,6 +19,8 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 
 INDEX_REBUILT_KEY = "inventory_index_rebuilt"
 """Key in `meta`: tells a running import that the stock levels that it indexed in advance are gone."""
+CHECK_LOCATIONS_KEY = "check_stock_locations"
+"""Key in `meta`: the catalog was restored or merged, so it may have stock at named locations from release 0.3."""
 
 
 def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]) -> None:
@@ -110,6 +112,7 @@ def rebuild_inventory_index(tx: Transaction, member_id: bytes) -> None:
     )
     tx.inventory.rebuild(listings, stock)
     tx.meta.set(INDEX_REBUILT_KEY, b"1")
+    tx.meta.set(CHECK_LOCATIONS_KEY, b"1")
 
 
 def _own_stream(context: NodeContext, collection: str) -> StreamId:

@@ -2,7 +2,7 @@
 
 The signed catalog holds the quantity, and the ledger explains it. A movement stores the quantities before and after,
 so whatever has no row shows as a gap, which `list_movements` reports as a movement of its own: stock from before the
-ledger, a merge after a restore, pruned history, and an import too large to itemize. Only the default location is kept.
+ledger, a merge after a restore, pruned history, and an import too large to itemize.
 """
 
 from __future__ import annotations
@@ -72,16 +72,20 @@ class StockEdit(Struct, frozen=True):
     """What a relative change consists of. Unlike a count, these also apply on top of another branch of the catalog."""
     available: bool | None = None
     """Stated instead of a quantity."""
-    location: str = ""
     deficit_milli: int | None = None
     """The new deficit, if it has changed. See `load_deficit`."""
     counted_at_ms: int | None = None
-    """When a count or import was true, if that was before now."""
+    """When a count or import was true, or a relative change happened, if that was before now."""
+
+    @property
+    def delta_milli(self) -> int:
+        """The sum of the relative changes."""
+        return sum(delta.change_milli for delta in self.deltas)
 
 
-def load_quantity(tx: Transaction, context: NodeContext, sku: str, location: str = "") -> int | None:
+def load_quantity(tx: Transaction, context: NodeContext, sku: str) -> int | None:
     """Return a product's quantity in thousandths, including unpublished changes, or None if it is not tracked."""
-    key = records.make_stock_key(sku, location)
+    key = records.make_stock_key(sku)
     value = own_records.get_own_record(tx, context, STOCK, key)
     return None if value is None else records.decode_record(STOCK, key, value).get("quantity_milli")
 
@@ -93,9 +97,9 @@ def load_deficit(tx: Transaction, sku: str, quantity_milli: int | None) -> int:
     return sum(row.deficit_milli for row in tx.stock_movements.list_latest(sku, 1))
 
 
-def is_count_outdated(tx: Transaction, sku: str, counted_at_ms: int) -> bool:
+def is_counted_after(tx: Transaction, sku: str, at_ms: int) -> bool:
     """Return whether a product's quantity has been stated for a later time."""
-    return any(row.counted_at_ms > counted_at_ms for row in tx.stock_movements.list_latest(sku, 1))
+    return any(row.counted_at_ms > at_ms for row in tx.stock_movements.list_latest(sku, 1))
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:
@@ -105,13 +109,20 @@ def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, 
         _append(tx, StockEdit(sku, 0, 0, cause, deficit_milli=max(0, deficit_milli - milli)), context.env.now_ms())
 
 
+def record_note(tx: Transaction, context: NodeContext, sku: str, cause: StockCause) -> None:
+    """Add a movement that changes nothing."""
+    quantity_milli = load_quantity(tx, context, sku)
+    edit = StockEdit(sku, quantity_milli, quantity_milli, cause, deficit_milli=load_deficit(tx, sku, quantity_milli))
+    _append(tx, edit, context.env.now_ms())
+
+
 def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit]) -> None:
     """Change stock, in this order, and record the movements. The caller publishes. Raises InvalidInputError."""
     now_ms = context.env.now_ms()
     rows: dict[bytes, PendingEditRow] = {}
     counted = set()
     for edit in edits:
-        key = records.make_stock_key(edit.sku, edit.location)
+        key = records.make_stock_key(edit.sku)
         level = {"available": edit.available} if edit.after_milli is None else {"quantity_milli": edit.after_milli}
         rows[key] = STOCK, key, own_records.encode_own_record(STOCK, key, {**level, "updated_at_ms": now_ms})
         if not edit.deltas:
@@ -126,14 +137,14 @@ def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit
 def record_edits(tx: Transaction, edits: Sequence[StockEdit], now_ms: int) -> None:
     """Only record the movements. This is for imports, which queue their records in blocks."""
     for edit in edits:
-        if edit.location:
-            continue
-        if edit.before_milli != edit.after_milli or edit.deficit_milli is not None:
+        if edit.before_milli != edit.after_milli or edit.deficit_milli is not None or edit.delta_milli:
             _append(tx, edit, now_ms)
         elif counted_at_ms := _get_count_time(edit, now_ms):
             # A count that confirms the quantity is no movement, but still outdates earlier counts.
-            for last in tx.stock_movements.list_latest(edit.sku, 1):
-                tx.stock_movements.save(replace(last, counted_at_ms=counted_at_ms))
+            if latest := tx.stock_movements.list_latest(edit.sku, 1):
+                tx.stock_movements.save(replace(latest[0], counted_at_ms=counted_at_ms))
+            elif edit.counted_at_ms:
+                _append(tx, edit, now_ms)
 
 
 def _get_count_time(edit: StockEdit, now_ms: int) -> int:
@@ -170,16 +181,18 @@ def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
         cause.reference,
         edit.deficit_milli or 0,
         counted_at_ms,
+        edit.delta_milli,
+        min(edit.counted_at_ms or 0, now_ms),
     )
     tx.stock_movements.save(row)
     if number % PRUNE_INTERVAL == 0:
         tx.stock_movements.delete_until(edit.sku, number - MAX_MOVEMENTS)
 
 
-def sum_changes_since(tx: Transaction, sku: str, at_ms: int) -> int:
-    """Return by how much sales, receipts and other relative changes have raised a quantity since a time."""
+def list_changes_since(tx: Transaction, sku: str, at_ms: int) -> list[StockMovementRow]:
+    """Return the sales, receipts and other relative changes that happened after a time, in order of arrival."""
     rows = tx.stock_movements.list_since(sku, at_ms)
-    return sum(row.change_milli for row in rows if row.reason not in ABSOLUTE_REASONS)
+    return [row for row in rows if row.delta_milli and (row.occurred_at_ms or row.at_ms) > at_ms]
 
 
 def list_movements(tx: Transaction, context: NodeContext, sku: str) -> list[StockMovementRow]:

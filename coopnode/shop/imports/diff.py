@@ -99,7 +99,6 @@ class _Finding(Enum):
     TIERS_REMOVED = Message("Quantity discounts would be removed, because the price has a new basis.")
     STOCK_JUMP = Message("A stock quantity would become unusually large.")
     SOLD_AGAIN = Message("Stock would rise while orders are open. Subtract their goods, or they are sold twice.")
-    EXTRA_LOCATION = Message("A quantity without a location would be added to the stock at your named locations.")
     SOLD_OUT = Message("Nearly all products would be sold out.")
 
 
@@ -173,7 +172,6 @@ class ImportDiff:
             if len(self._examples["changed"]) < self._max_examples:
                 self._examples["changed"][sku] = ListingChange(sku.decode(), "changed")
         example = self._examples["new"].get(sku) or (None if is_same else self._examples["changed"].get(sku))
-        # With several locations, show the first that differs.
         if example is not None and example.quantity is None:
             example.quantity, example.quantity_before = (str(stock) if stock else None for stock in (after, before))
 
@@ -193,11 +191,6 @@ class ImportDiff:
         return (
             self._products.get(sku) != 0 or sku in self._examples["new"] or to_level(value) >= MAX_PLAUSIBLE_STOCK_MILLI
         )
-
-    def add_extra_location(self, sku: bytes) -> None:
-        """Record that a product with stock only at named locations gets a quantity at the default location."""
-        if self._count_finding(_Finding.EXTRA_LOCATION):
-            self._first_findings[_Finding.EXTRA_LOCATION] = Message("{detail}", detail=sku.decode())
 
     def add_similar_sku(self, sku: bytes) -> None:
         """Record that the file has another spelling of a product's SKU."""

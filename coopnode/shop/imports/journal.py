@@ -312,7 +312,8 @@ def _record_movements(
     edits = []
     for key, value in after.items():
         sku, location = records.split_stock_key(key)
-        edits.append(StockEdit(sku, _get_level(before.get(key))[0], _get_level(value)[0], cause, location=location))
+        if not location:
+            edits.append(StockEdit(sku, _get_level(before.get(key))[0], _get_level(value)[0], cause))
     stock_ledger.record_edits(tx, edits, now_ms)
 
 

@@ -90,7 +90,7 @@ class ImportedListing:
     its format says what they are. Otherwise the product keeps its own, and a new one has the country's default.
     """
     stock: tuple[ImportedStockLevel, ...] = ()
-    """Locations that are not listed keep their stock."""
+    """A product's stock is the sum of the locations that a file lists for it."""
     row: int = field(default=0, compare=False)
     line: int | None = field(default=None, compare=False)
     dated_prices: tuple[DatedPrice, ...] | None = None

@@ -15,6 +15,7 @@ import msgspec
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.node.inventory.html_to_text import truncate_utf8
+from coopnode.node.inventory.stock_locations import add_levels, decode_level, encode_level
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
@@ -124,6 +125,10 @@ class _RowEncoder:
         self._barcodes = CompactIndex()
         self._repeats: Counter[str] = Counter()
         self._stock_values: dict[object, bytes] = {}
+        self._levels = CompactIndex()
+        """Stock key -> its level."""
+        self._named_totals = CompactIndex()
+        """The default location's stock key -> the level of the other locations together."""
 
     def encode(self, row: ImportedListing, *, may_rename: bool = True) -> tuple[RowResult, list[EncodedRecord]]:
         is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
@@ -134,7 +139,9 @@ class _RowEncoder:
         except ProtocolError:
             self._drop_flaws(records.make_listing_key(row.sku), row)
             encoded = [(LISTING, key, _encode_listing(key, row))]
+        may_add_up = bool(is_stock_only)
         for level in row.stock:
+            may_add_up |= level.location != ""
             stock_key = records.make_stock_key(row.sku, level.location) if level.location else key + b"\0"
             encoded.append((STOCK, stock_key, self._encode_stock(stock_key, level)))
         # A file of quantities may have one row per location.
@@ -152,10 +159,11 @@ class _RowEncoder:
                     self._similar_checksum,
                 )
             first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
-        if self._context and not self._context.has_skus and may_rename:
-            return self._resolve_name(row, first, self._context) or (row, encoded)
+        context = self._context
+        if context and not context.has_skus and may_rename and (resolved := self._resolve_name(row, first, context)):
+            return resolved
         if first is None:
-            return row, encoded
+            return row, self._add_up_locations(row, encoded) if may_add_up else encoded
         if self._context and self._context.keeps_duplicates and may_rename and "title" in row.listing:
             return self._encode_numbered(row)
         cause = Message(
@@ -165,6 +173,24 @@ class _RowEncoder:
             first=describe_row_position(first // _CHECKSUMS, None),
         )
         return DuplicateRow(row.row, cause, row.line), []
+
+    def _add_up_locations(self, row: ImportedListing, encoded: list[EncodedRecord]) -> list[EncodedRecord]:
+        """Replace a row's stock records by one, for all of the product's rows so far. In the draft, the last counts."""
+        key = row.sku.encode() + b"\0"
+        named = self._named_totals.get(key)
+        start = -len(row.stock)
+        for level, (_, stock_key, _) in zip(row.stock, encoded[start:], strict=True):
+            number = encode_level(level.quantity_milli, level.available)
+            if self._levels.add(stock_key, number) is None and level.location:
+                named = number if named is None else add_levels(named, number)
+        if named is None:
+            return encoded
+        self._named_totals.set(key, named)
+        unnamed = self._levels.get(key)
+        total = named if unnamed is None else add_levels(named, unnamed)
+        if self._context and total != number:
+            self._context.report_remark(Message("the stock at several locations is added up"), row.row)
+        return [*encoded[:start], (STOCK, key, self._encode_stock(key, ImportedStockLevel("", *decode_level(total))))]
 
     def _resolve_name(
         self, row: ImportedListing, first: int | None, context: ReadContext

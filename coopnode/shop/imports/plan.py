@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator
 from datetime import tzinfo
-from functools import cache, cached_property
+from functools import cache
 from itertools import chain, islice
 from typing import TypeVar
 
@@ -267,8 +267,6 @@ class ImportPlanner:
         levels = {}
         for key, value in rows.items():
             exists, _, before = entries.get(key, absent)
-            if exists and value and before == absent.level and key in self._skus_at_named_locations:
-                self._diff.add_extra_location(key)
             is_planned = (exists or key in changed or value is None) and (STOCK, key + b"\0") not in self._ignored
             if is_planned and before != (after := to_level(value)):
                 levels[key] = before, after
@@ -300,11 +298,6 @@ class ImportPlanner:
             if self._is_current and self._is_up_to_date(before, after):
                 del changes[key]
         return list(changes.values())
-
-    @cached_property
-    def _skus_at_named_locations(self) -> set[bytes]:
-        keys = (key for key, _ in self._tx.catalogs.iter_records(self._stream, STOCK))
-        return {key.partition(b"\0")[0] for key in keys if not key.endswith(b"\0")}
 
     def _is_up_to_date(self, before: bytes | None, after: bytes | None) -> bool:
         if before is None or after is None:

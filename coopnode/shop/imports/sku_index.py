@@ -69,7 +69,7 @@ def seek_similar_skus(
 
 
 class CompactIndex:
-    """A map from strings to non-negative integers."""
+    """A map from strings to integers."""
 
     def __init__(self) -> None:
         self._plain: dict[str | bytes, int] = {}

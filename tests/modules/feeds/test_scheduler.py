@@ -347,17 +347,17 @@ async def test_stock_is_removed_from_dropped_location(member: FeedHarness) -> No
         rows = "".join(f"a,Bread,{location},5\n" for location in locations)
         (member.directory / "stock.csv").write_text(f"sku,title,location,quantity\n{rows}b,Flour,,1\n", "utf-8")
 
-    def stock_locations() -> list[str]:
+    def get_stock() -> list[tuple[str, int | None]]:
         iter_products = export_operations.InventorySnapshot
         products = member.context.database.read(lambda tx: list(iter_products(tx, member.context)))
-        return [item.location for item in products[0].stock]
+        return [(item.location, item.quantity_milli) for item in products[0].stock]
 
     write_locations("", "north")
     member.add_feed(member.directory / "stock.csv")
-    for expected in (["", "north"], ["", "south"], [""]):
-        write_locations(*expected)
+    for locations in (["", "north"], ["south"], ["north", "south"], [""]):
+        write_locations(*locations)
         await member.run_feed()
-        assert stock_locations() == expected
+        assert get_stock() == [("", 5_000 * len(locations))]
 
 
 async def test_confirmation_stays_pending_while_source_is_unchanged(member: FeedHarness) -> None:

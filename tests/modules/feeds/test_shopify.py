@@ -56,7 +56,7 @@ def test_api_matches_csv_export(tmp_path: Path) -> None:
         (item.sku, [(stock.location, stock.quantity_milli, stock.available) for stock in item.stock])
         for item in products[3:]
     ] == [
-        ("S4", [("", 4_000, None), ("North", 9_000, None)]),
+        ("S4", [("", 13_000, None)]),
         ("S5", [("", None, True)]),
     ]
 
@@ -80,7 +80,7 @@ async def test_all_locations_are_read(member: FeedHarness) -> None:
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="shopify", secret="shpat_1")
         await member.run_feed("shop")
-        assert await member.sell("S1", 1, "Place 12") == "11"
+        assert await member.sell("S1", 1, "Place 12") == "77"
 
 
 async def test_page_size_shrinks_when_query_cost_is_too_high(member: FeedHarness) -> None:
@@ -106,8 +106,8 @@ async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> No
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="shopify", secret="shpat_1")
         await member.run_feed("shop")
-        assert await member.sell("S4", 2, "North") == "7"
-        assert await member.sell("S4", 1) == "3"
+        assert await member.sell("S4", 2, "North") == "11"
+        assert await member.sell("S4", 1) == "10"
         assert await member.sell("S5", 1) == ""
         assert await member.sell("S4", 1, "south") == "pending"
         assert "does not stock this product at location 'south'" in str(member.last_sale("S4").last_error)

@@ -401,11 +401,21 @@ def test_undo_keeps_a_recount(shop: ImportingShop) -> None:
     assert shop.get_stock()["A1"] == 8
 
 
-def test_quantity_without_a_location_is_not_silently_added_to_named_ones(shop: ImportingShop) -> None:
-    shop.import_text("sku,title,price,quantity,location\nB1,Salt,1.00,4,Cellar\n")
-    outcome = shop.import_text("sku,quantity\nA1,9\nB1,4\n")
-    assert not outcome.is_imported
-    assert "named locations. Products affected: 1, such as B1." in str(outcome.questions[0])
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("sku,title,price,quantity,location\nB1,Salt,1.00,0,Barn\n", 0),
+        ("Artikelnummer;Bezeichnung;Preis;Bestand;Lagerort\nB1;Salt;1,00;2;Regal 4\n", 2),
+        ("sku,title,price,quantity,location\nB1,Salt,1.00,4,Barn\nB1,Salt,1.00,1,\n", 5),
+        ("sku,quantity,location\nB1,1,\nA1,9,Barn\nB1,2,Barn\nB1,4,Yard\n", 7),
+        ("sku,quantity,available,location\nB1,,yes,\nB1,2,,Barn\n", 2),
+        ("Handle,SKU,Location,On hand\nb,B1,Shop,not stocked\nb,B1,Warehouse,1\n", 1),
+    ],
+)
+def test_stock_is_the_sum_of_a_files_locations(shop: ImportingShop, text: str, expected: int) -> None:
+    shop.import_text("sku,title,price\nB1,Salt,1.00\n")
+    assert shop.import_text(text, confirm=True).is_imported
+    assert {sku: level for sku, level in shop.get_stock().items() if sku.startswith("B1")} == {"B1": expected}
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,10 @@ import pytest
 
 from coopnode.common.authors import use_author
 from coopnode.common.errors import InvalidInputError
+from coopnode.node.inventory import stock_locations
 from coopnode.node.inventory.rpc_schemas import ChangeStock, GetStockHistory, SetStock, StockChange, UpdateProducts
-from coopnode.node.state import stock_ledger
+from coopnode.node.state import own_records, stock_ledger
+from coopnode.protocol.catalog.records import STOCK, make_stock_key
 from coopnode.shop.imports import journal
 from coopnode.shop.imports.rpc_schemas import UndoImport
 from coopnode.shop.orders.reservations import sum_unpacked_milli
@@ -117,6 +119,18 @@ def test_deficit_is_covered_before_anything_goes_on_sale(market: OrderEnvironmen
     market.send_event("anna", order, "cancel", lines=[[0, 1]])
     market.send_event("bert", order, "cancel")
     assert list_movements(shop)[-1] == ("return", 6, "")
+
+
+def test_named_locations_of_an_earlier_release_limit_sales(shop: ImportingShop) -> None:
+    shop.import_text("sku,title,price\nhoney,Honey,6.00\n")
+    level = {"quantity_milli": 2_000, "updated_at_ms": 1}
+    keys = ("honey", "Barn"), ("honey", "Yard"), ("flour", "Barn")
+    shop.net.run_operation("anna", own_records.publish_records, [(STOCK, make_stock_key(*key), level) for key in keys])
+    products = shop.context.database.read(stock_locations.find_named_locations, shop.context)
+    for _again in range(2):
+        shop.net.run_operation("anna", stock_locations.merge_locations, list(products.items()))
+        assert shop.get_stock() == {"flour": 50, "salt": 50, "honey": 4}
+    assert shop.execute(GetStockHistory("flour")).movements[0].note == "Barn: 2"
 
 
 def test_count_is_in_doubt_once_goods_leave_the_shelf(market: OrderEnvironment, shop: ImportingShop) -> None:

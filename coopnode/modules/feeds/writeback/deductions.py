@@ -77,7 +77,7 @@ class SalesDeduction(Struct):
     def _deduct_unreported(self, tx: Transaction, stock: StockRecords) -> dict[bytes, bytes]:
         changes = Counter[bytes]()
         for sale in tx.table(FeedSaleTable).list_unreported(self.feed_name, self.since_ms):
-            changes[records.make_stock_key(sale.sku, sale.location)] += sale.quantity_change
+            changes[records.make_stock_key(sale.sku)] += sale.quantity_change
         return {
             key: _set_milli(key, value, stated_milli + 1_000 * changes[key])
             for key, value in self._select_originals(stock, changes).items()

@@ -125,12 +125,12 @@ def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSal
     milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
     # Other sales may still be queued.
     milli = max(0, milli + 1_000 * sum(pending_sale.quantity_change for pending_sale in _find_pending_sales(tx, sale)))
-    before_milli = stock_ledger.load_quantity(tx, context, sale.sku, sale.location)
-    edit = StockEdit(sale.sku, before_milli, milli, StockCause(StockReason.IMPORT), location=sale.location)
+    before_milli = stock_ledger.load_quantity(tx, context, sale.sku)
+    edit = StockEdit(sale.sku, before_milli, milli, StockCause(StockReason.IMPORT))
     stock_ledger.queue_edits(tx, context, [edit])
     context.publish(tx)
 
 
 def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]:
     pending = tx.table(FeedSaleTable).list_unreported(sale.feed, sale.settled_ms)
-    return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
+    return [other for other in pending if other.sku == sale.sku]

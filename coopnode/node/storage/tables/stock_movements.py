@@ -20,6 +20,8 @@ CREATE TABLE stock_movements (
     reference BLOB NOT NULL,
     deficit_milli INTEGER NOT NULL,
     counted_at_ms INTEGER NOT NULL,
+    delta_milli INTEGER NOT NULL,
+    occurred_at_ms INTEGER NOT NULL,
     PRIMARY KEY (sku, number)
 ) STRICT, WITHOUT ROWID;
 """
@@ -44,6 +46,10 @@ class StockMovementRow(Struct, frozen=True):
     """How much was then sold but not there. The catalog has no negative quantities."""
     counted_at_ms: int = 0
     """When the latest count or import was true. Each movement passes it on to the next."""
+    delta_milli: int = 0
+    """The whole of a relative change, of which the quantity shows only the part above zero."""
+    occurred_at_ms: int = 0
+    """When a relative change happened, or 0 if only its arrival, `at_ms`, is known."""
 
     @property
     def change_milli(self) -> int:
