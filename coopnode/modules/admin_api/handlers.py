@@ -25,6 +25,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.operations import get_inventory_item, list_inventory
 from coopnode.node.inventory.rpc_schemas import (
     AddListing,
+    ChangedStockLevel,
     ChangeStock,
     GetInventoryItem,
     InventoryItem,
@@ -32,7 +33,9 @@ from coopnode.node.inventory.rpc_schemas import (
     RemoveListing,
     SetStock,
     StockChange,
+    StockChanged,
 )
+from coopnode.node.inventory.stock_changes import load_committed
 from coopnode.node.runtime import registry
 from coopnode.node.runtime.actors import Actor, PermissionDeniedError
 from coopnode.node.state.context import NodeContext
@@ -106,7 +109,7 @@ def _load_product(call: ApiCall, sku: str) -> AdminProduct:
     item = call.execute(GetInventoryItem(sku))
     listing = {name: value for name, value in item.listing.items() if name in _LISTING_FIELDS}
     return AdminProduct(
-        **msgspec.structs.asdict(_to_stock_level(item)),
+        **msgspec.structs.asdict(_to_stock_levels(call, [item])[0]),
         listing=msgspec.convert(listing, schemas.ListingFields),
         is_published=item.is_published,
         images=[image.hex() for image in item.listing.get("images", ())],
@@ -143,16 +146,28 @@ def _add_image(call: ApiCall, body: schemas.ImageInput) -> AdminProduct:
 
 def _list_stock(call: ApiCall, query: schemas.AdminProductListRequest) -> schemas.StockLevelPage:
     items, cursor = _list_inventory(call, query)
-    return schemas.StockLevelPage(levels=[_to_stock_level(item) for item in items], next_cursor=cursor)
+    return schemas.StockLevelPage(levels=_to_stock_levels(call, items), next_cursor=cursor)
 
 
-def _load_stock(call: ApiCall, sku: str) -> StockLevel:
-    return _to_stock_level(get_inventory_item(call.tx, call.context, GetInventoryItem(sku)))
+def _load_stock(call: ApiCall, skus: list[str]) -> list[StockLevel]:
+    return _to_stock_levels(call, [get_inventory_item(call.tx, call.context, GetInventoryItem(sku)) for sku in skus])
 
 
-def _to_stock_level(item: InventoryItem) -> StockLevel:
-    quantity = None if item.quantity is None else decode_decimal(item.quantity)
-    return StockLevel(sku=item.sku, quantity=quantity, available=item.available)
+def _to_stock_levels(call: ApiCall, items: Sequence[InventoryItem]) -> list[StockLevel]:
+    committed = load_committed(call.tx, [item.sku for item in items])
+    return [
+        StockLevel(
+            sku=item.sku,
+            quantity=None if item.quantity is None else decode_decimal(item.quantity),
+            available=item.available,
+            committed=_from_milli(committed.get(item.sku, 0)),
+        )
+        for item in items
+    ]
+
+
+def _from_milli(milli: int) -> Quantity:
+    return decode_decimal(Decimal(milli) / 1_000)
 
 
 def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeResult:
@@ -169,14 +184,13 @@ def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeRe
             skip_outdated=True,
         )
     )
-    return _load_changed_stock(call, result.sku, result.previous_milli)
+    return _load_changed_stock(call, [result])[0]
 
 
 def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.StockBatchResult:
     changes = [_parse_stock_change(change.sku, change) for change in body.changes]
     result = call.execute(ChangeStock(changes, body.stop_at_zero, body.note, body.counted_at_ms, skip_outdated=True))
-    levels = [_load_changed_stock(call, level.sku, level.previous_milli) for level in result.levels]
-    return schemas.StockBatchResult(levels=levels)
+    return schemas.StockBatchResult(levels=_load_changed_stock(call, result.levels))
 
 
 def _parse_stock_change(sku: str, body: schemas.StockFields) -> StockChange:
@@ -191,9 +205,16 @@ def _parse_stock_change(sku: str, body: schemas.StockFields) -> StockChange:
     return StockChange(sku, milli, body.available, None, body.reason or "import")
 
 
-def _load_changed_stock(call: ApiCall, sku: str, previous_milli: int | None) -> schemas.StockChangeResult:
-    previous = None if previous_milli is None else decode_decimal(Decimal(previous_milli) / 1_000)
-    return schemas.StockChangeResult(**msgspec.structs.asdict(_load_stock(call, sku)), previous_quantity=previous)
+def _load_changed_stock(
+    call: ApiCall, changes: Sequence[ChangedStockLevel | StockChanged]
+) -> list[schemas.StockChangeResult]:
+    return [
+        schemas.StockChangeResult(
+            **msgspec.structs.asdict(level),
+            previous_quantity=None if change.previous_milli is None else _from_milli(change.previous_milli),
+        )
+        for change, level in zip(changes, _load_stock(call, [change.sku for change in changes]), strict=True)
+    ]
 
 
 def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:
@@ -447,7 +468,7 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     ),
     endpoints.ADD_IMAGE: _add_image,
     endpoints.LIST_STOCK: _list_stock,
-    endpoints.GET_STOCK: lambda call, _: _load_stock(call, call.path["sku"]),
+    endpoints.GET_STOCK: lambda call, _: _load_stock(call, [call.path["sku"]])[0],
     endpoints.SET_STOCK: _set_stock,
     endpoints.CHANGE_STOCK: _change_stock,
     endpoints.IMPORT_PRODUCTS: _import_products,

@@ -109,6 +109,7 @@ class StockLevel(ApiResponse, frozen=True, kw_only=True):
     sku: str
     quantity: Annotated[Quantity | None, describe_field("Null if the quantity is not tracked.")]
     available: Annotated[bool | None, describe_field("Null if no stock has been entered.")]
+    committed: Annotated[Quantity, describe_field("Sold but not yet packed: on the shelf, but not in `quantity`.")]
 
 
 class AdminProduct(StockLevel, frozen=True, kw_only=True):
@@ -151,7 +152,11 @@ _SignedQuantity = Annotated[
 # The minimum rejects a time in seconds.
 _CountedAt = Annotated[
     Annotated[int, Meta(ge=10**12, le=2**53)] | None,
-    describe_field("When `quantity` was true. Later sales and receipts are applied to it, and a later count wins."),
+    describe_field(
+        "When `quantity` was true or `delta` happened. Later changes are applied to a quantity, and a later quantity "
+        "wins. A delta without a time is dated by its arrival, unless the same token then sends an earlier quantity "
+        "that evidently includes it."
+    ),
 ]
 
 
@@ -163,7 +168,13 @@ class StockFields(AdminInput, frozen=True, kw_only=True):
         bool | None, describe_field("Discards the quantity and stops tracking it. True sells without limit.")
     ] = None
     delta: Annotated[int | Decimal | None, describe_field("Added to the quantity; negative for a sale.")] = None
-    reason: Annotated[StatedReason | None, describe_field("Default: import, or adjustment for a delta.")] = None
+    reason: Annotated[
+        StatedReason | None,
+        describe_field(
+            "Default: import, or adjustment for a delta. With count, `quantity` is what is on the shelf, and "
+            "`committed` is subtracted."
+        ),
+    ] = None
 
 
 class StockInput(StockFields, frozen=True, kw_only=True):
@@ -368,6 +379,7 @@ class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
 
     lines: _Lines = None
     reason: _Text | None = None
+    restock: Annotated[bool | None, describe_field("Whether the goods go back on sale. Default: true.")] = None
 
 
 class ImageInput(AdminInput, frozen=True, kw_only=True):

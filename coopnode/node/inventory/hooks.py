@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from coopnode.node.state.context import NodeContext
@@ -18,6 +19,11 @@ class ReportSale(Protocol):
 @Hook
 def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
     """Return how to tell the system that a product comes from about a sale, or None if it comes from none."""
+
+
+@Hook
+def sum_committed_stock(tx: Transaction, skus: Sequence[str], at_ms: int | None = None) -> Mapping[str, int] | None:
+    """Return, in thousandths by SKU, what is sold but still on the shelf, now or at an earlier time."""
 
 
 @Hook

@@ -295,8 +295,11 @@ def set_stock(tx: Transaction, context: NodeContext, request: schemas.SetStock) 
 
 def change_stock(tx: Transaction, context: NodeContext, request: schemas.ChangeStock) -> schemas.StockBatchChanged:
     """Apply the changes in order and publish them as one catalog version."""
-    for sku in dict.fromkeys(change.sku for change in request.changes):
-        require_listing(tx, context, sku)
+    skus = dict.fromkeys(change.sku for change in request.changes)
+    if unknown := [sku for sku in skus if _find_listing(tx, context, _parse_listing_key(sku)) is None]:
+        if len(unknown) == 1:
+            require_listing(tx, context, unknown[0])
+        raise NotFoundError("These products are not in your inventory: {skus}.", skus=", ".join(unknown))
     levels = queue_changes(tx, context, request)
     context.publish(tx)
     return schemas.StockBatchChanged(get_publication_status(tx, context), levels)

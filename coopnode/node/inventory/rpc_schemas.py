@@ -120,9 +120,12 @@ class StockChange(Struct):
     available: bool | None = None
     delta_milli: int | None = None
     reason: StatedReason | None = None
-    """By default a count, or for a delta an adjustment."""
+    """By default a count, or for a delta an adjustment. A stated count is of the shelf; see `sold_milli`."""
     sold_milli: Annotated[int, Meta(ge=0, le=MAX_QUANTITY_MILLI)] | None = None
-    """What open orders need of the quantity. If that is more, the difference is kept as a deficit."""
+    """What open orders need of the quantity. If that is more, the difference is kept as a deficit.
+
+    For a stated count, the default is what they have not packed.
+    """
 
 
 class ChangedStockLevel(Struct):
@@ -155,7 +158,7 @@ class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
     idempotency_key: str = ""
     """A product that a request with this key has changed is not changed again."""
     skip_outdated: bool = False
-    """Skip counts older than the product's latest. Not for forms, which only know when they were opened."""
+    """`counted_at_ms` also dates the deltas. Skip what precedes the latest count. Forms know no such time."""
 
     @property
     def sku(self) -> str:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from hashlib import sha256
+from itertools import accumulate
 
 from msgspec.structs import replace
 
+from coopnode.common.authors import get_author
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.money import format_milli
 from coopnode.common.safe_text import sanitize_text
+from coopnode.node.inventory.hooks import sum_committed_stock
 from coopnode.node.inventory.rpc_schemas import ChangedStockLevel, ChangeStock, StockChange
 from coopnode.node.state import stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
@@ -33,7 +37,7 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
     deficits: dict[str, int] = {}
     edits = []
     counted_at_ms = request.counted_at_ms if request.skip_outdated else None
-    for change in request.changes:
+    for change in _add_sold_goods(tx, request):
         sku = change.sku
         if reference and (done := tx.stock_movements.find(sku, reference)):
             levels[sku] = ChangedStockLevel(sku, done.after_milli, previous_milli=done.before_milli)
@@ -44,8 +48,8 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
             deficits[sku] = stock_ledger.load_deficit(tx, sku, quantity_milli)
         level = levels[sku]
         cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
-        if counted_at_ms and change.delta_milli is None and stock_ledger.is_count_outdated(tx, sku, counted_at_ms):
-            continue
+        if counted_at_ms and stock_ledger.is_counted_after(tx, sku, counted_at_ms):
+            continue  # That count replaces an earlier one, and includes an earlier change.
         after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
         deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
         edit = StockEdit(
@@ -57,6 +61,26 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
         level.available = change.available
     stock_ledger.queue_edits(tx, context, edits)
     return list(levels.values())
+
+
+def load_committed(tx: Transaction, skus: list[str], at_ms: int | None = None) -> Mapping[str, int]:
+    """Return what is sold but still on the shelf, in thousandths. SKUs without such goods may be absent."""
+    return (sum_committed_stock.run_until_result(tx, skus, at_ms) if skus else None) or {}
+
+
+def _add_sold_goods(tx: Transaction, request: ChangeStock) -> list[StockChange]:
+    """Return the changes, with `sold_milli` for each count of the shelf."""
+
+    def is_shelf_count(change: StockChange) -> bool:
+        return change.reason == "count" and change.sold_milli is None
+
+    sold = load_committed(
+        tx, [change.sku for change in request.changes if is_shelf_count(change)], request.counted_at_ms
+    )
+    return [
+        replace(change, sold_milli=sold.get(change.sku, 0)) if is_shelf_count(change) else change
+        for change in request.changes
+    ]
 
 
 def _get_reason(change: StockChange) -> StockReason:
@@ -85,11 +109,21 @@ def _compute_level(
 ) -> tuple[int | None, int]:
     """Return the quantity and the deficit after a change."""
     if change.delta_milli is None:
-        if change.quantity_milli is None or change.quantity_milli < 0:
-            return change.quantity_milli, 0  # The catalog rejects a negative one.
+        if change.quantity_milli is None:
+            return None, 0
+        if change.quantity_milli < 0:
+            raise InvalidInputError(
+                "The quantity of '{sku}' cannot be negative. To subtract, give a change instead.",
+                sku=change.sku,
+                code="record_value",
+            )
         free_milli = change.quantity_milli - (change.sold_milli or 0)
         if request.counted_at_ms is not None:
-            free_milli += stock_ledger.sum_changes_since(tx, change.sku, request.counted_at_ms)
+            if request.skip_outdated and before_milli is not None:
+                rise_milli = free_milli - (before_milli - deficit_milli)
+                _date_included_changes(tx, change.sku, request.counted_at_ms, rise_milli)
+            later = stock_ledger.list_changes_since(tx, change.sku, request.counted_at_ms)
+            free_milli += sum(row.delta_milli for row in later)
         if free_milli <= 0 and change.sold_milli is None:  # "Sold out" says nothing about open orders.
             return 0, deficit_milli
         return max(0, free_milli), max(0, -free_milli)
@@ -103,5 +137,32 @@ def _compute_level(
             sku=change.sku,
             code="insufficient_stock",
         )
-    free_milli = max(0, after_milli) - deficit_milli
+    free_milli = after_milli - deficit_milli
+    if after_milli < 0:
+        # The rest came from the goods of open orders. Anything beyond those was never in the books.
+        free_milli = max(free_milli, -max(deficit_milli, load_committed(tx, [change.sku]).get(change.sku, 0)))
     return max(0, free_milli), max(0, -free_milli)
+
+
+def _date_included_changes(tx: Transaction, sku: str, counted_at_ms: int, rise_milli: int) -> None:
+    """Date back those of a sender's changes that arrived after its count was taken, but that the count includes.
+
+    A system that replays its queue after an outage sends them late and perhaps without a time. They look like live
+    changes, except that the count differs from our books by about their sum. *rise_milli* is the count minus the
+    present stock.
+    """
+    later = stock_ledger.list_changes_since(tx, sku, counted_at_ms)
+    difference_milli = rise_milli + sum(row.delta_milli for row in later)
+    undated = [
+        row
+        for row in later
+        if not row.occurred_at_ms and row.author == get_author() and len(row.reference) <= REFERENCE_BYTES
+    ]
+    fits = [
+        (abs(difference_milli - sum_milli), count)
+        for count, sum_milli in enumerate(accumulate(row.delta_milli for row in undated), 1)
+        if 2 * abs(difference_milli - sum_milli) < abs(sum_milli)
+    ]
+    _, count = min(fits, default=(0, 0))
+    for row in undated[:count]:
+        tx.stock_movements.save(replace(row, occurred_at_ms=counted_at_ms))

@@ -47,7 +47,7 @@ MANIFEST = Manifest(
         "email_blocks",
     ],
     hooks={
-        "node_hooks": ["count_sales", "find_order", "node_started"],
+        "node_hooks": ["count_sales", "find_order", "node_started", "sum_committed_stock"],
         "merging": ["merge_orders"],
         "repair": ["schedule_reprocessing"],
     },

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
+from coopnode.node.inventory import hooks as inventory_hooks
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
@@ -28,6 +31,14 @@ def count_sales(
     """Count the matching orders on the seller's side."""
     order_filter = OrderFilter(OrderSide.SELLER, updated_since_ms=updated_since_ms, needs_action=needs_action)
     return tx.table(OrderTable).count(order_filter, limit)
+
+
+@inventory_hooks.sum_committed_stock.implement
+def sum_committed_stock(tx: Transaction, skus: Sequence[str], at_ms: int | None = None) -> Mapping[str, int] | None:
+    """Add up what accepted orders have not packed."""
+    from coopnode.shop.orders.reservations import sum_unpacked_milli
+
+    return sum_unpacked_milli(tx, skus, at_ms)
 
 
 @hooks.node_started.implement

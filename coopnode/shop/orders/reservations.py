@@ -254,11 +254,22 @@ def reduce_deficits(tx: Transaction, context: NodeContext, thread_id: bytes, ord
         stock_ledger.reduce_deficit(tx, context, sku, milli, thread_id)
 
 
-def sum_unpacked_milli(tx: Transaction, skus: Sequence[str]) -> Counter[str]:
-    """Return, at least for these SKUs, what orders have taken from the stock but not yet from the shelf."""
+def sum_unpacked_milli(tx: Transaction, skus: Sequence[str], at_ms: int | None = None) -> Counter[str]:
+    """Return, at least for these SKUs, what orders have taken from the stock but not yet from the shelf.
+
+    With *at_ms*, return what that was at this time.
+    """
+    thread_ids = set(tx.table(OrderTable).list_unfulfilled(skus))
+    if at_ms is not None:
+        thread_ids.update(tx.table(OrderTable).list_sales_updated_since(at_ms))
     unpacked = Counter[str]()
-    for thread_id in tx.table(OrderTable).list_unfulfilled(skus):
-        if (order := reduce_thread(load_thread(tx, thread_id))) is not None:
+    for thread_id in thread_ids:
+        thread = load_thread(tx, thread_id)
+        if at_ms is not None:
+            times_ms = tx.messages.get_times_ms(thread_id)
+            thread = thread.without({message_id for message_id, time_ms in times_ms.items() if time_ms > at_ms})
+        order = reduce_thread(thread)
+        if order is not None and order.status is OrderStatus.ACCEPTED and not is_group_buy_share(order):
             packed = (line.quoted | {"quantity": encode_decimal(line.fulfilled)} for line in order.lines)
             unpacked += _get_committed_quantities(order) - Counter(_sum_quantities_milli(packed))
     return unpacked

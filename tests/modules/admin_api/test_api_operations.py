@@ -77,8 +77,8 @@ async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:
         changes = [{"sku": "flour", "delta": -0.35}, {"sku": "salt", "delta": -51}, {"sku": "flour", "delta": "-1"}]
         result = await shop.json("POST /stock", {"changes": changes, "stop_at_zero": True})
     assert result["levels"] == [
-        {"sku": "flour", "quantity": "48.65", "available": True, "previous_quantity": 50},
-        {"sku": "salt", "quantity": 0, "available": False, "previous_quantity": 50},
+        {"sku": "flour", "quantity": "48.65", "available": True, "committed": 0, "previous_quantity": 50},
+        {"sku": "salt", "quantity": 0, "available": False, "committed": 0, "previous_quantity": 50},
     ]
 
 
@@ -106,7 +106,47 @@ async def test_latest_count_wins_in_any_order_of_arrival(market: OrderEnvironmen
         changes = [{"sku": "flour", "quantity": 7}, {"sku": "flour", "delta": -1}, {"sku": "salt", "quantity": 7}]
         await shop.json("POST /stock", {"changes": changes, "counted_at_ms": start_ms + 1})
         assert (await shop.call("POST /stock", {"changes": changes, "counted_at_ms": start_ms // 1_000})).status == 400
-        assert await get_quantities(shop) == {"flour": 15, "salt": 7}
+        assert await get_quantities(shop) == {"flour": 16, "salt": 7}
+
+
+async def test_replayed_changes_count_once(market: OrderEnvironment) -> None:
+    """Each row has a stock of 100, a delta with its minute if it is dated, and a total for minute 2."""
+    async with serve_shop(market) as shop:
+        for delta, minute, total, is_total_first, expected in (
+            (50, 1, 120, False, 120),
+            (50, 1, 150, True, 150),
+            (-10, 3, 90, False, 80),
+            (-10, 3, 90, True, 80),
+            (50, None, 150, False, 150),
+            (-10, None, 88, False, 88),
+            (-5, None, 80, False, 75),  # a live sale after the count
+            (-5, None, 100, False, 95),
+        ):
+            await shop.json("PUT /stock/flour", {"quantity": 100})
+            start_ms = market.net["anna"].context.env.now_ms()
+            market.net.clock.tick(minutes=10)
+            change = {"delta": delta, "counted_at_ms": minute and start_ms + 60_000 * minute}
+            count = {"quantity": total, "counted_at_ms": start_ms + 120_000}
+            for body in (count, change) if is_total_first else (change, count, count):
+                level = await shop.json("PUT /stock/flour", body)
+            assert level["quantity"] == expected, (delta, minute, total)
+
+
+async def test_goods_of_open_orders_are_not_sold_again(market: OrderEnvironment) -> None:
+    order = market.buy(("flour", 4))
+    market.send_event("anna", order, "accept")
+    market.net.clock.tick(minutes=1)
+    count = {"quantity": 10, "reason": "count", "counted_at_ms": market.net["anna"].context.env.now_ms()}
+    async with serve_shop(market) as shop:
+        level = await shop.json("PUT /stock/flour", count)
+        assert (level["quantity"], level["committed"]) == (6, 4)
+        market.net.clock.tick(minutes=1)
+        await shop.json(f"POST /orders/{order}/shipments", {"lines": [{"line": 0, "quantity": 1}]})
+        level = await shop.json("PUT /stock/flour", count)  # taken before the shipment
+        assert (level["quantity"], level["committed"]) == (6, 3)
+        await shop.json("POST /stock", {"changes": [{"sku": "flour", "delta": -8}], "stop_at_zero": True})
+        await shop.json(f"POST /orders/{order}/cancel", {"restock": True})
+        assert (await get_quantities(shop))["flour"] == 1
 
 
 async def test_repeated_payment_id_has_its_own_error_type(market: OrderEnvironment) -> None:

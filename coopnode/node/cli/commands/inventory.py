@@ -28,11 +28,11 @@ def inventory() -> None:
 @click.option(
     "--reason",
     type=click.Choice(get_args(rpc_schemas.StatedReason)),
-    help="Default: count, or adjustment for a change.",
+    help="With count, QUANTITY is what is on the shelf, and goods that are sold but not packed are subtracted.",
 )
 @click.option("--note", default="", help="Shown in `stock history`.")
 def set_stock(state: CliContext, sku: str, quantity: str, reason: rpc_schemas.StatedReason | None, note: str) -> None:
-    """Set a product's stock: a quantity, a change such as +5 or -2, `in` or `out`."""
+    """Set how much of a product is for sale: a quantity, a change such as +5 or -2, `in` or `out`."""
     from coopnode.node.inventory.stock_input import format_quantity, parse_stock_change
 
     if quantity in ("in", "out"):
@@ -195,7 +195,7 @@ def _print_history(history: rpc_schemas.StockHistory) -> None:
 
 def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
     from coopnode.common.money import format_milli, format_minor, format_tax_rate
-    from coopnode.common.units import get_unit_symbol
+    from coopnode.common.unit_names import get_unit_label, get_unit_name
     from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
@@ -214,7 +214,8 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
             "Price": item.price.text if item.price else "",
             "Regular price": None if regular_minor is None else format_minor(regular_minor, currency),
             "Tax": tax,
-            "Unit": unit and f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_symbol(unit) or unit}",
+            "Unit": unit
+            and f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_label(unit) or get_unit_name(unit)}",
             "Price tiers": ", ".join(
                 f"{format_minor(minor, currency, listing.get('base_quantity', 1))} from {quantity}"
                 for quantity, minor in listing.get("price_tiers", ())
@@ -249,10 +250,10 @@ def _format_row(item: rpc_schemas.InventoryItem) -> tuple[str, str, str, str, st
 
 def parse_quantity_option(text: str) -> int:
     """Parse a quantity into thousandths. Raises InvalidInputError."""
-    from coopnode.common.money import parse_quantity
+    from coopnode.common.money import parse_typed_quantity
 
     try:
-        return parse_quantity(text)
+        return parse_typed_quantity(text)
     except ParseError as error:
         raise InvalidInputError("{reason}. Enter a number such as 12 or 2.5.", reason=error) from error
 

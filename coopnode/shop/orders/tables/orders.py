@@ -477,6 +477,11 @@ class OrderTable(FeatureTable):
         )
         return self._list(bytes, sql, tuple(skus)) if skus else []
 
+    def list_sales_updated_since(self, since_ms: int) -> list[bytes]:
+        """Return the IDs of the sales that have changed since a time."""
+        sql = "SELECT thread FROM orders WHERE side = 'seller' AND updated_at_ms >= ?"
+        return self._list(bytes, sql, (since_ms,))
+
     def list_waiting_skus(self) -> list[str]:
         """Return the products of the accepted sales that have not been sent or picked up in full."""
         sql = (
