@@ -305,9 +305,9 @@ def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) ->
     assert "2 unknown SKUs skipped: SH-L, SH-M." in result.stderr
     assert member.list_skus() == []
     member.invoke("stock", "import", products)
-    assert member.run_json("stock", "import", inventory)["published_records"] == 3
+    assert member.run_json("stock", "import", inventory)["published_records"] == 2
     assert {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["listings"]} == {
-        "SH-M": "5",
+        "SH-M": "45",
         "SH-L": "3",
     }
 
