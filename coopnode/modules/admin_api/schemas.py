@@ -154,8 +154,8 @@ _CountedAt = Annotated[
     Annotated[int, Meta(ge=10**12, le=2**53)] | None,
     describe_field(
         "When `quantity` was true or `delta` happened. Later changes are applied to a quantity, and a later quantity "
-        "wins. A delta without a time is dated by its arrival, unless the same token then sends an earlier quantity "
-        "that evidently includes it."
+        "wins. If you date quantities, date deltas too: a quantity is refused if the same token has since sent an "
+        "undated delta."
     ),
 ]
 

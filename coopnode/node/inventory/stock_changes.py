@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from hashlib import sha256
-from itertools import accumulate
 
 from msgspec.structs import replace
 
@@ -19,6 +18,7 @@ from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import ABSOLUTE_REASONS, StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.stock_movements import StockMovementRow
 from coopnode.protocol.catalog import records
 
 REFERENCE_BYTES = 8
@@ -119,10 +119,14 @@ def _compute_level(
             )
         free_milli = change.quantity_milli - (change.sold_milli or 0)
         if request.counted_at_ms is not None:
-            if request.skip_outdated and before_milli is not None:
-                rise_milli = free_milli - (before_milli - deficit_milli)
-                _date_included_changes(tx, change.sku, request.counted_at_ms, rise_milli)
             later = stock_ledger.list_changes_since(tx, change.sku, request.counted_at_ms)
+            if request.skip_outdated and any(map(_is_own_undated_change, later)):
+                raise InvalidInputError(
+                    "After this count of '{sku}' was taken, you sent a change without a time, which it may or may not "
+                    "include. Send changes with counted_at_ms too, and now a new count.",
+                    sku=change.sku,
+                    code="undated_change",
+                )
             free_milli += sum(row.delta_milli for row in later)
         if free_milli <= 0 and change.sold_milli is None:  # "Sold out" says nothing about open orders.
             return 0, deficit_milli
@@ -144,25 +148,7 @@ def _compute_level(
     return max(0, free_milli), max(0, -free_milli)
 
 
-def _date_included_changes(tx: Transaction, sku: str, counted_at_ms: int, rise_milli: int) -> None:
-    """Date back those of a sender's changes that arrived after its count was taken, but that the count includes.
-
-    A system that replays its queue after an outage sends them late and perhaps without a time. They look like live
-    changes, except that the count differs from our books by about their sum. *rise_milli* is the count minus the
-    present stock.
-    """
-    later = stock_ledger.list_changes_since(tx, sku, counted_at_ms)
-    difference_milli = rise_milli + sum(row.delta_milli for row in later)
-    undated = [
-        row
-        for row in later
-        if not row.occurred_at_ms and row.author == get_author() and len(row.reference) <= REFERENCE_BYTES
-    ]
-    fits = [
-        (abs(difference_milli - sum_milli), count)
-        for count, sum_milli in enumerate(accumulate(row.delta_milli for row in undated), 1)
-        if 2 * abs(difference_milli - sum_milli) < abs(sum_milli)
-    ]
-    _, count = min(fits, default=(0, 0))
-    for row in undated[:count]:
-        tx.stock_movements.save(replace(row, occurred_at_ms=counted_at_ms))
+def _is_own_undated_change(row: StockMovementRow) -> bool:
+    """Return whether the caller sent a change without a time. One from a replayed queue looks like a live one."""
+    is_for_order = len(row.reference) > REFERENCE_BYTES
+    return not row.occurred_at_ms and row.author == get_author() and not is_for_order

@@ -110,26 +110,25 @@ async def test_latest_count_wins_in_any_order_of_arrival(market: OrderEnvironmen
 
 
 async def test_replayed_changes_count_once(market: OrderEnvironment) -> None:
-    """Each row has a stock of 100, a delta with its minute if it is dated, and a total for minute 2."""
+    """Each row has a stock of 100, a delta with its minute, and a total for minute 2."""
     async with serve_shop(market) as shop:
         for delta, minute, total, is_total_first, expected in (
             (50, 1, 120, False, 120),
             (50, 1, 150, True, 150),
             (-10, 3, 90, False, 80),
             (-10, 3, 90, True, 80),
-            (50, None, 150, False, 150),
-            (-10, None, 88, False, 88),
-            (-5, None, 80, False, 75),  # a live sale after the count
-            (-5, None, 100, False, 95),
         ):
             await shop.json("PUT /stock/flour", {"quantity": 100})
             start_ms = market.net["anna"].context.env.now_ms()
             market.net.clock.tick(minutes=10)
-            change = {"delta": delta, "counted_at_ms": minute and start_ms + 60_000 * minute}
+            change = {"delta": delta, "counted_at_ms": start_ms + 60_000 * minute}
             count = {"quantity": total, "counted_at_ms": start_ms + 120_000}
             for body in (count, change) if is_total_first else (change, count, count):
                 level = await shop.json("PUT /stock/flour", body)
             assert level["quantity"] == expected, (delta, minute, total)
+        await shop.json("PUT /stock/flour", {"delta": 50})
+        assert (await shop.call("PUT /stock/flour", count)).status == 400, "it may or may not include the 50"
+        assert (await get_quantities(shop))["flour"] == 130
 
 
 async def test_goods_of_open_orders_are_not_sold_again(market: OrderEnvironment) -> None:
