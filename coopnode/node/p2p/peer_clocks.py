@@ -22,7 +22,11 @@ CLOCK_SETTLING_MS = HOUR_MS
 """How long a machine gets after the node's start to correct its clock."""
 MAX_UNCONFIRMED_MS = 90 * DAY_MS
 """The longest gap since the last contact that is taken for the other members' absence, and not for a wrong clock."""
+MIN_UNCONFIRMED_HOURS = 24
+"""After a longer gap, the clock is believed once the node has run on it for this long, in one or several runs."""
 _COMPARISON_KEY = "clock_comparison"
+_HOURS_KEY = "unconfirmed_clock_hours"
+_COUNTED_AT_KEY = "unconfirmed_clock_counted_ms"
 
 
 class ClockComparison(Struct, frozen=True):
@@ -52,8 +56,22 @@ def can_run_timers(tx: Transaction, context: NodeContext) -> bool:
     if not context.is_clock_ahead():
         return True
     has_settled = context.env.monotonic_ms() >= context.started_ms + CLOCK_SETTLING_MS
-    is_plausible = context.env.now_ms() <= context.get_confirmed_time_ms() + MAX_UNCONFIRMED_MS
+    now_ms = context.env.now_ms()
+    is_plausible = (
+        now_ms <= context.get_confirmed_time_ms() + MAX_UNCONFIRMED_MS
+        or _get_unconfirmed_hours(tx, now_ms) >= MIN_UNCONFIRMED_HOURS
+    )
     return has_settled and is_plausible and not get_comparison(tx).has_peers
+
+
+def _get_unconfirmed_hours(tx: Transaction, now_ms: int) -> int:
+    """Return how long the node has run on an unconfirmed clock since that last leaped."""
+    return tx.meta.get_int(_HOURS_KEY) if abs(now_ms - tx.meta.get_int(_COUNTED_AT_KEY)) <= MAX_UNCONFIRMED_MS else 0
+
+
+def _count_unconfirmed_hour(tx: Transaction, now_ms: int) -> None:
+    tx.meta.set_int(_HOURS_KEY, _get_unconfirmed_hours(tx, now_ms) + 1)
+    tx.meta.set_int(_COUNTED_AT_KEY, now_ms)
 
 
 class ClockMonitor:
@@ -67,6 +85,7 @@ class ClockMonitor:
         read = host.context.database.read
         self._own_base_ms = env.now_ms() - env.monotonic_ms()
         self._saved = read(get_comparison)
+        self._hour_started_ms = env.monotonic_ms()
         # Until a peer answers, a long absence cannot be told from a clock that was wrong at boot.
         if contact_ms := read(lambda tx: tx.meta.get_int(LAST_CONTACT_KEY)):
             host.context.peer_clock_base_ms = contact_ms - env.monotonic_ms()
@@ -86,6 +105,11 @@ class ClockMonitor:
             context.peer_clock_base_ms = max(median_ms, min(context.peer_clock_base_ms or median_ms, own_ms))
         elif not count_other_members(context):
             context.peer_clock_base_ms = None
+        if bases_ms or not context.is_clock_ahead():
+            self._hour_started_ms = context.env.monotonic_ms()
+        elif context.env.monotonic_ms() >= self._hour_started_ms + HOUR_MS:
+            self._hour_started_ms = context.env.monotonic_ms()
+            await self._host.write(_count_unconfirmed_hour, context.env.now_ms())
         await self._gossip.correct_sent_clocks(own_ms, MIN_JUMP_MS)
         if own_ms <= previous_ms - MIN_JUMP_MS:  # or their next attempts would lie far in the future
             await self._host.write(lambda tx: tx.jobs.end_backoff(status=JobStatus.PENDING))
