@@ -179,7 +179,9 @@ def _summarize_count(
         "{title}: {result}. {turnout}. {consequence}",
         title=_quote_title(poll),
         result=partial(_describe_result, poll, tally),
-        turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
+        turnout=labels.format_turnout(
+            count.voters, len(poll.voters), poll.quorum, needs_quorum=not poll.is_own_key_request
+        ),
         consequence=_describe_consequence(poll, after),
     )
     if action.get("lists") == []:

@@ -471,17 +471,19 @@ def _format_tie(tie: TieSchema) -> str:
     }[tie.stage]
 
 
-def format_turnout(voters: int, eligible: int, quorum: int) -> str:
+def format_turnout(voters: int, eligible: int, quorum: int, *, needs_quorum: bool = True) -> str:
     """Describe the turnout and whether the quorum is reached."""
     number = i18n.format_integer
     voted = _("{voters} of {eligible} voted", voters=number(voters), eligible=number(eligible))
+    if not needs_quorum:
+        return voted
     if voters >= quorum:
         return join_clauses(voted, _("quorum of {quorum} reached", quorum=number(quorum)))
     more = _("{number} more needed for the quorum of {quorum}", number=number(quorum - voters), quorum=number(quorum))
     return join_clauses(voted, more)
 
 
-def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchema:
+def serialize_tally(tally: PollTally, proposal: Mapping[str, Any], *, needs_quorum: bool = True) -> TallySchema:
     """Return a tally with its turnout, leading options and counting rounds."""
     count = tally.count
     options = proposal["options"]
@@ -497,5 +499,5 @@ def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchem
         rounds=count.rounds,
         ties=tuple(_serialize_tie(tie, options) for tie in tally.ties),
         text=format_result(tally, proposal),
-        turnout=format_turnout(count.voters, tally.eligible_count, tally.quorum),
+        turnout=format_turnout(count.voters, tally.eligible_count, tally.quorum, needs_quorum=needs_quorum),
     )

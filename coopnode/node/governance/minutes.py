@@ -184,7 +184,8 @@ def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> sch
     """Return the vote count that an entry of the minutes records, if any."""
     if change.poll is None or change.tally is None:
         return None
-    return labels.serialize_tally(change.tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
+    fields = labels.with_candidate_names(change.poll.proposal.fields, get_name)
+    return labels.serialize_tally(change.tally, fields, needs_quorum=not change.poll.is_own_key_request)
 
 
 def serialize_successors(decisions: DecisionLog, poll_id: bytes) -> tuple[schemas.LaterDecisionSchema, ...]:

@@ -405,7 +405,7 @@ class GovernanceView:
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return schemas.TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
-        return labels.serialize_tally(tally, self.get_fields(poll.proposal))
+        return labels.serialize_tally(tally, self.get_fields(poll.proposal), needs_quorum=not poll.is_own_key_request)
 
     def _get_voters(self, poll: PollState) -> frozenset[bytes]:
         """Return the members whose ballots in a poll are stored locally."""
