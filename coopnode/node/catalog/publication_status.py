@@ -27,9 +27,7 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
         reason = _("this node has not joined a co-op yet")
     elif context.publisher.is_awaiting_key_vote(context.coop):
         reason = _("the members have not approved your new key yet; run `coopnode key show` for details")
-    elif (entry := context.coop.state.members.get(context.member_id)) and not entry.is_current:
-        reason = _("this member has left the co-op, and the node only finishes open orders")
-    elif not context.is_member:
+    elif not (context.is_member or context.has_left):
         reason = _("this node has not been admitted yet")
     elif phase is PublisherPhase.MERGING:
         reason = _("this shop's products are being fetched back from other members")

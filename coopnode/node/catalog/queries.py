@@ -330,8 +330,7 @@ class CatalogReader:
 
     def list_member_ids(self, *, include_hidden: bool = False) -> list[bytes]:
         """Return the sorted IDs of the current members that this site shows."""
-        coop = self._context.coop
-        member_ids = () if coop is None else coop.state.current
+        member_ids = self._context.seller_ids
         return [member_id for member_id in member_ids if include_hidden or self.visibility.shows_member(member_id)]
 
     def list_member_names(self, *, include_hidden: bool = False) -> list[tuple[str, str]]:
@@ -425,8 +424,7 @@ class CatalogReader:
 
     def get_coverage(self) -> Json:
         """Return how much of the co-op's catalog is replicated, and therefore searchable, on this node."""
-        coop = self._context.coop
-        member_ids = () if coop is None else coop.state.current
+        member_ids = self._context.seller_ids
         if self._cache.signed_at_ms is None:
             self._load_member_summaries(member_ids)
             summaries = [self._cache.members[member_id] for member_id in member_ids]
@@ -511,7 +509,7 @@ class CatalogReader:
         if (seller := self._cache.sellers.get(member_id)) is not None:
             return seller
         coop = self._context.coop
-        if coop and coop.state.is_member(member_id) and self.visibility.shows_member(member_id):
+        if coop and self._context.is_seller(member_id) and self.visibility.shows_member(member_id):
             state = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
             if state is not None and state.head is not None:
                 seller = self._cache.sellers[member_id] = _ShownSeller(state, _parse_head(state.head))

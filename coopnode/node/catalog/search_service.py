@@ -89,7 +89,7 @@ class SearchService:
             products = remote.products[:MAX_PAGE_SIZE]
             offers = self._check_offers(tx, [product.offer for product in products], query)
             products = tuple(structs.replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
-            members = {member_id.hex() for member_id in self._context.require_state().current}
+            members = {member_id.hex() for member_id in self._context.seller_ids}
             results = _filter_facet(replace(remote, products=products), "seller", lambda value: value in members)
             return _drop_unknown_categories(results, get_category_tree(self._context))
         results = self._search_index(tx, query)
@@ -337,7 +337,9 @@ class SearchService:
         visibility = self.load_visibility(tx)
         if self._also_hidden:
             state = self._context.require_state()
-            visibility = CatalogVisibility(state, visibility.targets | self._also_hidden)
+            visibility = CatalogVisibility(
+                state, visibility.targets | self._also_hidden, sole_seller=visibility.sole_seller
+            )
         return RankingContext(
             hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings, stock=self._indexer.stock
         )

@@ -3,7 +3,7 @@
 Three things take a catalog or a listing off a site: its seller's suspension or departure, a co-op-wide hold, and the
 operator's own decision to hide it. Everything that reads catalogs for buyers (`CatalogReader`, `SearchService`,
 `RecordProver`, `SellerTerms`) asks `CatalogVisibility`. Storage, indexing and replication do not, so other sites are
-unaffected and a decision takes effect, or is undone, without reindexing.
+unaffected and a decision takes effect, or is undone, without reindexing. A former member's site shows only them.
 
 A seller who has long been away is only left out of searches and orders. Their pages stay, to say so.
 """
@@ -44,8 +44,12 @@ class CatalogVisibility:
         state: CoopState | None,
         targets: Iterable[moderation.ModerationTarget] = (),
         absences: Mapping[bytes, SellerAbsence] | None = None,
+        *,
+        sole_seller: bytes | None = None,
     ) -> None:
         self._state = state
+        self.sole_seller = sole_seller
+        """The operator, if they have left the co-op."""
         self.targets = frozenset(targets)
         """What is hidden or on hold."""
         self.absences = absences or {}
@@ -63,7 +67,12 @@ class CatalogVisibility:
     @cached_property
     def _hidden_members(self) -> set[bytes]:
         state = self._state
-        barred = () if state is None else (member_id for member_id in state.members if not state.can_sell(member_id))
+        if state is None:
+            barred = set()
+        elif self.sole_seller is not None:
+            barred = set(state.members) - {self.sole_seller}
+        else:
+            barred = {member_id for member_id in state.members if not state.can_sell(member_id)}
         return {*barred, *(target.member_id for target in self.targets if not target.sku)}
 
     @cached_property
@@ -132,7 +141,8 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
     if context.coop is None:
         return CatalogVisibility(None)
     state = context.coop.state
-    holds = tuple(hold.target for hold in get_holds_in_force(context).values())
+    sole_seller = context.member_id if context.has_left else None
+    holds = () if sole_seller else tuple(hold.target for hold in get_holds_in_force(context).values())
     revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
     absences = load_absences(tx, context)
     cached = _CACHE.get(context)
@@ -143,7 +153,7 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
         or (cached.revision, cached.holds) != (revision, holds)
     ):
         hidden = (record.target for record in list_own_hiding_records(tx, context) if not record.ended_ms)
-        visibility = CatalogVisibility(state, (*holds, *hidden), absences)
+        visibility = CatalogVisibility(state, (*holds, *hidden), absences, sole_seller=sole_seller)
         if cached is not None and cached.state is state and cached.visibility.tag == visibility.tag:
             visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
         cached = _CACHE[context] = _CachedVisibility(revision, state, holds, absences, visibility)

@@ -291,6 +291,23 @@ class NodeContext:
             and not self.publisher.is_awaiting_key_vote(coop)
         )
 
+    @property
+    def has_left(self) -> bool:
+        """Whether this member has left or was expelled. The node then sells only its own goods, on its own site."""
+        coop = self.ingest.coop
+        return coop is not None and coop.is_former_member(self.member_id)
+
+    @property
+    def seller_ids(self) -> tuple[bytes, ...]:
+        """The sorted IDs of those whose catalogs belong on this site, before `CatalogVisibility` hides any."""
+        if self.ingest.coop is None:
+            return ()
+        return (self.member_id,) if self.has_left else self.ingest.coop.state.current
+
+    def is_seller(self, member_id: bytes) -> bool:
+        """Return whether a member is in `seller_ids`. Raises as `require_coop` does."""
+        return member_id == self.member_id if self.has_left else self.require_state().is_member(member_id)
+
     def is_clock_ahead(self) -> bool:
         """Return whether our clock is over a day ahead of what peers have confirmed."""
         base_ms = self.peer_clock_base_ms
@@ -623,6 +640,11 @@ class NodeContext:
 
     def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> None:
         """Create a co-op with this member as its only founder, under the newest rules that this software has."""
+        if self.has_left:
+            raise NodeError(
+                "This node has left '{name}' and needs no co-op to keep selling. Another co-op requires a new node.",
+                name=self.require_state().name,
+            )
         if self.coop is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.coop.state.name)
         policy = {parameters.RULES_VERSION: versions.SUPPORTED_VERSION, **preset.policy}

@@ -59,6 +59,10 @@ class LocalCoopView(Struct, frozen=True):
         """Return a member's public keys and key history, or None if they are unknown."""
         return self.identities.get(member_id)
 
+    def is_former_member(self, member_id: bytes) -> bool:
+        """Return whether the roster lists a member as having left or been expelled."""
+        return member_id in self.state.members and not self.state.is_member(member_id)
+
     def build_block_context(self, get_ballots: BallotLookup = no_ballots) -> BlockContext:
         """Return the lookups of member keys and ballots that are needed to validate blocks."""
         return BlockContext(self.get_identity, get_ballots)

@@ -271,9 +271,10 @@ class CatalogPublisher:
         """Derive the phase from the membership and from the branches that are being merged."""
         if self.phase is PublisherPhase.HALTED or coop is None or coop.preview_slot:
             return
-        if not coop.state.is_member(self.stream.member_id) or self.is_awaiting_key_vote(coop):
+        if self.stream.member_id not in coop.state.members or self.is_awaiting_key_vote(coop):
             return
-        self._peer_count = len(coop.state.current) - 1
+        # A former member has no peers, and signs their catalog for their own site.
+        self._peer_count = len(coop.state.current) - 1 if coop.state.is_member(self.stream.member_id) else 0
         self._act_on_reports(tx)
         self.state.phase = PublisherPhase.MERGING if self._must_wait_for_merge(tx) else PublisherPhase.READY
 

@@ -206,7 +206,7 @@ def check_out(
         return False
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
         raise InvalidInputError("A cart must contain items from 1 to {limit} shops.", limit=MAX_SELLERS_PER_CHECKOUT)
-    if not context.is_member or not mailbox.can_send_for_guests:
+    if not (context.is_member or context.has_left) or not mailbox.can_send_for_guests:
         raise NodeError(
             "This site cannot take orders right now. Please order through another member's site.",
             status=503,

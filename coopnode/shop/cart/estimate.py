@@ -269,7 +269,7 @@ def _estimate_seller(
     billing_place: RequestBody,
 ) -> Iterable[SellerEstimate]:
     seller = seller_terms.member_id
-    can_sell = context.require_state().is_member(seller) and seller_terms.visibility.shows_member(seller)
+    can_sell = context.is_seller(seller) and seller_terms.visibility.shows_member(seller)
     seller_terms.prefetch(item.sku for item in items if can_sell)
     listings = {item.sku: seller_terms.get_listing(item.sku) if can_sell else None for item in items}
     # An order has one currency. Items without a price go with the first.

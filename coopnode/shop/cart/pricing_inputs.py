@@ -278,7 +278,7 @@ def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, s
     Raises NodeError (409, seller_away) if the seller has been away for too long.
     """
     visibility = load_visibility(tx, context)
-    if not context.require_state().is_member(seller_id) or not visibility.shows_member(seller_id):
+    if not context.is_seller(seller_id) or not visibility.shows_member(seller_id):
         raise NotFoundError("This shop does not exist or is not currently selling.")
     if not visibility.takes_orders(seller_id):
         raise NodeError(

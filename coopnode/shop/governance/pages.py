@@ -23,6 +23,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters
 from coopnode.shop.governance.admin import governance as governance_admin
 from coopnode.shop.site.filters import render_message
+from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import get_visitor, has_permission, render_page
 from coopnode.shop.treasury.payouts import get_spending_cover
 
@@ -93,7 +94,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "founded_ms": coop.genesis.time_ms,
             }
 
-        return await render(request, "shop/about.html", build)
+        return see_other("/") if node.context.has_left else await render(request, "shop/about.html", build)
 
     async def show_policies(request: web.Request) -> web.Response:
         """Show all policy parameters and the history of the fee."""

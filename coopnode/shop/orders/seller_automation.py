@@ -17,7 +17,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.messaging.messages import is_guest_party
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
@@ -44,6 +44,7 @@ from coopnode.shop.orders import (
     reservations,
     sending,
     tax_exemptions,
+    treasury_reporting,
 )
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments.drafts import can_mark_down
@@ -255,7 +256,9 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             order,
             lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id),
         )
-    if not draft.lines or not context.require_state().can_sell(context.member_id):
+    state = context.require_state()
+    is_outside_coop = context.has_left and get_party_member_id(order.buyer) == context.member_id
+    if not draft.lines or not (is_outside_coop or state.can_sell(context.member_id)):
         is_reserved = reservations.has_quote_reservations(
             tx, context, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
         )
@@ -267,12 +270,13 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if not tax_exemptions.is_readable_by_buyer(order, draft.lines, draft.shipping_methods):
         reject_order(mailbox, order, automatic_texts.SITE_TOO_OLD)
         return
-    state = context.require_state()
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
     body |= _apply_discount_code(tx, terms, order, draft, state.rules_version) | (extra_fields or {})
-    body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
+    body |= {"fee_bp": 0 if is_outside_coop else scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
+    if is_outside_coop:
+        treasury_reporting.record_block_outside_coop(tx, state)
     if not is_guest_party(order.buyer):
         body |= statements.build_quote_fields(state.policy)
     # Commissions are between members, even if the buyer is a guest.

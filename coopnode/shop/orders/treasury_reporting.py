@@ -21,7 +21,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
-from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales, sales_reports
@@ -42,7 +42,25 @@ def record_order_sales(tx: Transaction, context: NodeContext, thread_id: bytes, 
         save_sales(tx, context, thread_id, _derive_sales(tx, context, thread_id, order))
 
 
+def record_block_outside_coop(tx: Transaction, state: CoopState) -> None:
+    """Keep our sales that are quoted at this block out of the treasury, also after a readmission."""
+    tx.meta.set_int(_get_outside_key(state, state.slot), 1)
+
+
+def _get_outside_key(state: CoopState, slot: int) -> str:
+    return f"outside_coop/{state.coop_id.hex()}/{slot}"
+
+
+def _is_outside_coop(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    quote = order.quote
+    if quote is None or quote.get("fee_bp") or get_party_member_id(order.buyer) != get_party_member_id(order.seller):
+        return False
+    return bool(tx.meta.get_int(_get_outside_key(context.require_state(), quote.get("block", 0))))
+
+
 def _derive_sales(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[RecognizedSale]:
+    if _is_outside_coop(tx, context, order):
+        return []
     now_ms = context.env.now_ms()
     order_sales = sales.derive_order_sales(thread_id, order, partial(get_lowest_fee_bp, tx, context), now_ms)
     return [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)]

@@ -248,6 +248,7 @@ async def render_page(
         _TEMPLATES.bytecode_cache = TemplateCache(node.context.data_dir.templates)
     visitor = PageVisitor() if is_anonymous else get_visitor(request, node)
     coop = node.context.coop
+    current_coop = None if node.context.has_left else coop
     needs_coop = coop is None and template not in ACCOUNT_TEMPLATES
     if needs_coop and request.path.startswith("/admin"):
         return see_other("/admin/coop")
@@ -267,9 +268,10 @@ async def render_page(
 
         catalog = open_catalog(tx, node.context, node.catalog_cache, load_customer_id(tx, node, visitor))
         panel_page = PanelPage(tx, node, catalog, request)
-        common = {
-            "coop": node.context.config.name if coop is None else coop.state.name,
-            "branding": read_branding(coop and coop.state.policy.get(BRANDING_PARAMETER)),
+        common: dict[str, object] = {
+            "coop": node.context.config.name if current_coop is None else current_coop.state.name,
+            "former_coop": coop.state.name if coop is not None and current_coop is None else None,
+            "branding": read_branding(current_coop and current_coop.state.policy.get(BRANDING_PARAMETER)),
             "identity": get_identity(tx, catalog, node.context.member_id),
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
@@ -285,7 +287,7 @@ async def render_page(
             "images": node.context.config.images,
             "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
             "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
-            "sponsors": coop and reports.list_sponsors(tx, node.context, catalog),
+            "sponsors": current_coop and reports.list_sponsors(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.protocol.catalog import countersignatures
+from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.treasury.former_members import preserve_accounts
 from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
 from coopnode.shop.treasury.tasks import preserve_former_accounts
@@ -15,7 +16,7 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.audit_steps import MONTH, buy_anvil, list_outstanding, pass_days, request_proof
 from tests.shop.treasury.departures import BILLED, join, leave, preserve, sell_and_leave, transport
 from tests.shop.treasury.raw_records import get_record_keys, publish_rows
-from tests.shop.treasury.treasury_coop import appoint_treasurer
+from tests.shop.treasury.treasury_coop import appoint_treasurer, get_member_totals, publish_all_accounts
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
@@ -53,6 +54,16 @@ def test_unreported_trade_is_pointed_out_and_billed(transport: FakeTransport, na
     request_proof(transport, "dora")
     pass_days(transport, 8)
     assert list_outstanding(transport, "dora") == BILLED
+
+
+def test_sale_after_leaving_owes_the_coop_nothing(transport: FakeTransport) -> None:
+    sell_and_leave(transport, "anna")
+    items = [{"sku": "anvil", "quantity": 1}]
+    order = transport.execute("anna", rpc(CreateOrder), items=items, is_paid=True, is_handed_over=True)
+    assert order["status"] == "completed"
+    publish_all_accounts(transport)
+    report = transport.net.run_operation("anna", rpc(GetTreasuryReport), period=MONTH[:4])
+    assert get_member_totals(report, "anna")["fee"] == "10.00 EUR"
 
 
 async def test_node_countersigns_in_the_background(transport: FakeTransport, net: InMemoryCoop) -> None:

@@ -118,7 +118,8 @@ def _load_signals(tx: Transaction, state: CoopState, now_ms: int) -> _SignalsSna
             age_ms=max(0, now_ms - signed_at_ms[member_id]) if member_id in signed_at_ms else None,
             criteria=frozenset(name for name in criteria if state.meets_criterion(member_id, name, now_ms)),
         )
-        for member_id in state.current
+        # The only former member with a catalog is this site's operator.
+        for member_id in sorted({*state.current, *(signed_at_ms.keys() & state.members.keys())})
     }
     by_hex = {member_id.hex(): signals for member_id, signals in sellers.items()}
     features = {seller: (len(signals.criteria), signals.age_ms, None, 0) for seller, signals in by_hex.items()}

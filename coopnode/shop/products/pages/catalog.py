@@ -56,6 +56,7 @@ from coopnode.shop.site.filters import get_gross_price_minor
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES
 from coopnode.shop.site.identity import get_identity
+from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import render_page
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
@@ -98,6 +99,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_market(request: web.Request) -> web.Response:
         """Show the whole co-op, on which this site's operator has no better place than any other member."""
+        if node.context.has_left:
+            return see_other("/")
         return await render_page(node, request, "shop/market.html", build_market, cacheable=True)
 
     def build_market(tx: Transaction, catalog: CatalogReader) -> Json:
