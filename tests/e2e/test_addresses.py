@@ -112,11 +112,53 @@ def test_member_who_has_left_finishes_open_orders(make_shop: ShopMaker) -> None:
         wait_for_order(cora, order)
     cora.cli("coop", "leave", "--yes")
     wait_until(lambda: cora.get_status()["membership_status"] == "left", "cora to leave")
-    assert "has left the co-op" in cora.get_status()["publication"]["reason"]
     anna.rpc("order.submit_action", order=canceled_by_seller, action="cancel")
     cora.rpc("order.submit_action", order=canceled_by_buyer, action="cancel")
     wait_for_order(cora, canceled_by_seller, "canceled")
     wait_for_order(anna, canceled_by_buyer, "canceled")
+
+
+def test_founder_who_has_left_keeps_selling_and_follows_new_addresses(make_shop: ShopMaker) -> None:
+    anna, bert, cora = shops = start_hub_coop(make_shop)
+    for shop, title in ((anna, "Bread"), (bert, "Bolt")):
+        shop.rpc("stock.add", sku="1", listing={"title": title, "price_minor": 250, "currency": "EUR"})
+    wait_for_sync(shops)
+    first, second, third = orders = [buy(bert, "anna", "1") for _ in range(3)]
+    for order in orders:
+        wait_for_order(bert, order)
+    anna.cli("coop", "leave", "--yes")
+    wait_until(lambda: all("'left'" in str(shop.rpc("coop.roster")) for shop in shops), "anna to leave")
+    cora.stop()
+
+    def move(shop: ShopProcess) -> None:
+        shop.stop()
+        port = find_free_port()
+        shop.write_settings(port=str(port), public_url=f'"http://127.0.0.1:{port}"')
+        shop.start()
+
+    move(bert)
+    anna.rpc("order.submit_action", order=first, action="cancel")
+    bert.rpc("order.submit_action", order=first, action="comment", data={"text": "Any news?"})
+    wait_for_order(bert, first, "canceled")
+
+    move(bert)
+    anna.rpc("order.submit_action", order=second, action="cancel")
+    assert "only to finish open orders" in anna.cli("coop", "join", bert.url)
+    wait_for_order(bert, second, "canceled")
+
+    move(anna)
+    bert.rpc("order.submit_action", order=third, action="cancel")
+    assert "only to finish open orders" in bert.cli("coop", "join", anna.url)
+    wait_for_order(anna, third, "canceled")
+
+    anna.rpc("stock.add", sku="2", listing={"title": "Rolls", "price_minor": 50, "currency": "EUR"})
+    assert "completed" in anna.cli("order", "create", "2=1", "--paid", "--handed-over")
+    assert "no longer a member" in anna.cli("status")
+    browser = FormClient(anna.url)
+    wait_until(lambda: browser.shows("/?q=", "Rolls"), "the new product to be found")
+    page = browser.open("/?q=")
+    assert "No longer a member" in page
+    assert "Bolt" not in page
 
 
 def test_moved_member_tells_those_it_can_dial(make_shop: ShopMaker) -> None:

@@ -450,7 +450,7 @@ async def import_blocks(
 async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
     """Until this node is admitted, poll the inviting nodes for new blocks and resubmit its membership application.
 
-    If it is instead waiting for the co-op to approve a replacement key, it only fetches blocks. Never returns.
+    If it instead awaits the co-op's vote on a replacement key or a readmission, it only fetches blocks. Never returns.
     """
     context = host.context
     watcher = context.wakeups.watch(NodeChange.DATA)
@@ -467,7 +467,7 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
             with contain_errors():
                 try:
                     await _fetch_blocks(context, peer, host)
-                    if code is not None and application is not None and not context.is_member:
+                    if code is not None and application is not None and not (context.is_member or context.has_left):
                         await peer.submit_application(code, application)
                 except (PeerRequestError, NodeError, ProtocolError) as error:
                     log.info("Waiting for admission: %s", error)
@@ -476,8 +476,8 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
 
 def _list_polled_addresses(tx: Transaction, context: NodeContext, code: InvitationCode | None) -> list[PeerAddressRow]:
     addresses = [] if code is None else list_invitation_addresses(code)
-    if context.publisher.is_awaiting_key_vote(context.require_coop()):
-        # A restore saves where it has found the members. Our invitation can be years old, and a founder has none.
+    if context.has_left or context.publisher.is_awaiting_key_vote(context.require_coop()):
+        # A restore or `coop join` saves where the members are. Our invitation can be years old, and a founder has none.
         addresses = [address for address in tx.peers.list_addresses() if address.is_from_invitation] + addresses
     return list({address.url: address for address in addresses}.values())
 

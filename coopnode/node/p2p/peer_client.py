@@ -56,7 +56,8 @@ BALLOTS_PATH = "/coop/v1/ballots"
 SEARCH_PATH = "/coop/v1/search"
 LISTINGS_PATH = "/coop/v1/listings"
 BACKUPS_PATH = "/coop/v1/backups"
-MEMBERS_ONLY_PATHS = (BACKUPS_PATH, BLOCKS_PATH, BALLOTS_PATH, SEARCH_PATH, LISTINGS_PATH)
+CONTACTS_PATH = "/coop/v1/contacts"
+MEMBERS_ONLY_PATHS = (BACKUPS_PATH, BLOCKS_PATH, BALLOTS_PATH, CONTACTS_PATH, SEARCH_PATH, LISTINGS_PATH)
 """Requests for these paths prove who we are. All others are anonymous."""
 
 
@@ -81,6 +82,8 @@ class AnyListener(Enum):
 
     ON_ROSTER = auto()
     """Any current member."""
+    EVER_ON_ROSTER = auto()
+    """Any current or former member."""
     UNVERIFIED = auto()
     """Anyone. Only for public data that the caller verifies against the co-op ID, from which the roster follows."""
 
@@ -214,9 +217,9 @@ class PeerClient:
         keys = self._context.keys
         return sign_dialer_proof(keys.identity, keys.signing_seed, target.coop_id, handshake_hash)
 
-    async def identify(self, address: PeerAddressRow) -> ListenerProof:
+    async def identify(self, address: PeerAddressRow, listener: AnyListener = AnyListener.ON_ROSTER) -> ListenerProof:
         """Return the proof of the member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""
-        target = TunnelTarget(address, self._context.require_coop().coop_id, AnyListener.ON_ROSTER)
+        target = TunnelTarget(address, self._context.require_coop().coop_id, listener)
         with _translate_errors():
             async with AsyncExitStack() as resources, asyncio.timeout(CONNECT_TIMEOUT_S):
                 try:
@@ -290,8 +293,11 @@ class PeerClient:
             )
         except ProtocolError as error:
             raise ForeignListenerError(f"the node could not prove its identity: {error.detail}") from error
-        if target.listener is AnyListener.ON_ROSTER:
-            if not coop.state.is_member(proof.member_id):
+        if isinstance(target.listener, AnyListener):
+            is_accepted_former = target.listener is AnyListener.EVER_ON_ROSTER and coop.is_former_member(
+                proof.member_id
+            )
+            if not (is_accepted_former or coop.state.is_member(proof.member_id)):
                 raise ForeignListenerError("the node at this address is not a member of the co-op")
         elif proof.member_id != target.listener:
             raise PeerRequestError("another node answered at this address")

@@ -1,7 +1,8 @@
 """Reconnects a member to its co-op, given an invitation or another member's address.
 
 Only the addresses in an invitation matter here, so it may be expired or used up. An address is saved once a member has
-proved to answer there. See protocol/spec/identity.md section 3.3.
+proved to answer there. Either side may be a former member with open orders.
+See protocol/spec/identity.md section 3.3.
 """
 
 from __future__ import annotations
@@ -15,7 +16,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.node.p2p import join
 from coopnode.node.p2p.host import PeerHost
-from coopnode.node.p2p.peer_client import ForeignListenerError, PeerClient, PeerRequestError
+from coopnode.node.p2p.messaging.contact_exchange import retry_deliveries
+from coopnode.node.p2p.peer_client import AnyListener, ForeignListenerError, PeerClient, PeerRequestError
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
@@ -51,9 +53,9 @@ async def reconnect(context: NodeContext, text: str, host: PeerHost | None = Non
             reasons=" ".join(reasons) or Message("This invitation contains no address."),
         )
     if host is None:
-        context.write(_save_addresses, verified)
+        context.write(_save_addresses, context, verified)
     else:
-        await host.write(_save_addresses, verified)
+        await host.write(_save_addresses, context, verified)
     return verified
 
 
@@ -63,12 +65,12 @@ async def _check(
     """Return the address with the member who answers there, or why it is of no use."""
     try:
         try:
-            proof = await client.identify(address)
+            proof = await client.identify(address, AnyListener.EVER_ON_ROSTER)
         except ForeignListenerError:
             # They may have joined, or recovered their key, while we were cut off. Blocks verify themselves.
             with suppress(PeerRequestError, ProtocolError):
                 await join.fetch_blocks(context, client, address, host)
-            proof = await client.identify(address)
+            proof = await client.identify(address, AnyListener.EVER_ON_ROSTER)
     except ForeignListenerError:
         return Message("The node at {url} is not a member of this co-op.", url=address.url)
     except PeerRequestError:
@@ -80,8 +82,9 @@ async def _check(
     return replace(address, member_id=proof.member_id, last_seen_ms=context.env.now_ms())
 
 
-def _save_addresses(tx: Transaction, addresses: list[PeerAddressRow]) -> None:
+def _save_addresses(tx: Transaction, context: NodeContext, addresses: list[PeerAddressRow]) -> None:
     for address in addresses:
         assert address.member_id is not None
         tx.peers.add_address(address.url, address.member_id, address.source)
         tx.peers.record_handshake(address.url, address.member_id, address.last_seen_ms)
+    retry_deliveries(tx, context)

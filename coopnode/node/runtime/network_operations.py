@@ -20,7 +20,7 @@ async def _join_coop(node: NodeRuntime, request: JoinCoop) -> JoinResult:
 
 
 async def _reconnect(node: NodeRuntime, request: ReconnectToCoop) -> JoinResult:
-    if not node.context.is_member:
+    if not (node.context.is_member or node.context.has_left):
         raise NodeError(Message("This node is not a member of a co-op."))
     return await _join_coop(node, JoinCoop(request.invitation))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Literal
 
 import msgspec
 
@@ -138,20 +139,23 @@ async def join_coop(
     Cannot run in one transaction, because it alternates database writes with network requests. Raises NodeError.
     """
     verified = []
-    if context.is_member:
+    if context.is_member or context.has_left:
         verified = await reconnect.reconnect(context, request.invitation, host)
         addresses = context.database.read(list_other_urls, context)
     else:
         addresses = await join.join_coop(context, request.invitation, associate=request.associate)
     coop = context.require_coop()
+    admission_state: Literal["member", "applied"] = "member" if context.is_member else "applied"
     return rpc_schemas.JoinResult(
         coop=coop.state.name,
         coop_id=coop.coop_id.hex(),
         member_count=len(coop.state.members),
         block=coop.preview_slot or coop.state.slot,
-        state="member" if context.is_member else "applied",
+        state="left" if context.has_left else admission_state,
         admission=parameters.get_choice_parameter(coop.state.policy, "admission"),
         reconnected=[address.url for address in verified],
+        is_for_orders_only=context.has_left
+        or (bool(verified) and all(coop.is_former_member(address.member_id or b"") for address in verified)),
         addresses=list(dict.fromkeys(addresses))[:MAX_OTHER_ADDRESSES],
     )
 

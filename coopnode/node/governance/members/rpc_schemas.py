@@ -100,12 +100,14 @@ class JoinResult(Struct):
     coop_id: str
     member_count: int
     block: int
-    state: Literal["member", "applied"]
+    state: Literal["member", "applied", "left"]
     admission: str
     reconnected: list[str] = []
     """If this node was already a member, the addresses at which others have answered."""
     addresses: list[str] = []
     """Other members' addresses, for the recovery sheet."""
+    is_for_orders_only: bool = False
+    """Whether this member or the one who answered has left, so that the nodes only exchange messages."""
 
 
 class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):

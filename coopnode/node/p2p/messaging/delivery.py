@@ -17,7 +17,7 @@ from coopnode.common.features import get_index, get_modules
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.hooks import run_module_maintenance
 from coopnode.node.p2p.host import PeerHost
-from coopnode.node.p2p.messaging import outbox, recovery, send_receive
+from coopnode.node.p2p.messaging import contact_exchange, outbox, recovery, send_receive
 from coopnode.node.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.node.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
@@ -174,6 +174,7 @@ class MessageDeliveryService:
         context = self._host.context
         body = messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes])
         has_more = True
+        results: Sequence[send_receive.DeliveryResult] = ()
 
         def record_results(tx: Transaction) -> bool:
             outbox.record_delivery_results(tx, context, batch, results)
@@ -192,6 +193,11 @@ class MessageDeliveryService:
                     await self._host.write_without_sync(
                         lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
                     )
+            is_delivered = any(status == messaging_envelopes.RECEIVED for status, _ in results)
+            if context.has_left and not is_delivered:
+                await contact_exchange.fetch_contact(self._host, self._client, batch)
+            elif context.is_member and results and context.require_coop().is_former_member(batch.member_id):
+                await contact_exchange.send_own_contact(self._host, self._client, batch)
         except Exception:  # the messages remain due and will be retried
             log.exception("Message delivery failed")
             await asyncio.sleep(RETRY_DELAY_S)

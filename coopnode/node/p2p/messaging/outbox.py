@@ -95,6 +95,9 @@ def _build_batch(
             break
         envelopes.append(OutgoingEnvelope(entry, data))
     relays = [relay_id for relay_id in list_relays(contact) if relay_id not in (context.member_id, member_id)]
+    is_polling_us = (
+        contact is not None and not contact.fields["endpoints"] and context.member_id in list_relays(contact)
+    )
     return DeliveryBatch(
         member_id,
         tuple(get_member_addresses(tx, member_id)),
@@ -102,7 +105,7 @@ def _build_batch(
         tuple(envelopes),
         tuple(postponed),
         tuple(errors),
-        contact is not None and not contact.fields["endpoints"] and context.member_id in contact.fields["relays"],
+        is_polling_us and not context.has_left,
     )
 
 

@@ -16,10 +16,12 @@ from msgspec import Meta
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import ApiRequest
-from coopnode.node.p2p.messaging import relay
+from coopnode.node.p2p.messaging import contact_exchange, relay
 from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.peer_client import CONTACTS_PATH
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api.catalog import require_coop
+from coopnode.node.server.api.chain_and_joining import require_roster_entry
 from coopnode.node.server.api.endpoints import MSGPACK
 from coopnode.node.server.api.routing import parse_query
 from coopnode.node.state.supervision import idle
@@ -69,6 +71,21 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
                 del pollers[envelope.member_id]
         return web.Response(body=messaging_envelopes.encode_packet_batch(stored), content_type=MSGPACK)
 
+    async def get_contact(request: web.Request) -> web.Response:
+        """Return what a former member needs to reach a current one."""
+        require_roster_entry(node, request, is_current=False)
+        bundle = await node.read(
+            contact_exchange.encode_bundle, node.context, bytes.fromhex(request.match_info["member"])
+        )
+        return web.Response(body=bundle, content_type=MSGPACK)
+
+    async def receive_contact(request: web.Request) -> web.Response:
+        """Accept a member's contact if this node has left. Members get contacts by gossip, which has quotas."""
+        require_roster_entry(node, request, is_current=True)
+        if node.context.has_left:
+            await node.write(contact_exchange.import_bundle, node.context, await _read_body(request))
+        return web.Response()
+
     def with_checks(handler: Handler) -> Handler:
         async def checked(request: web.Request) -> web.StreamResponse:
             require_coop(node)
@@ -85,6 +102,8 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
 
         return checked
 
+    yield web.get(CONTACTS_PATH + "/{member:[0-9a-f]{40}}", get_contact)
+    yield web.post(CONTACTS_PATH, with_checks(receive_contact))
     yield web.post(MESSAGES_PATH, with_checks(receive_envelopes))
     yield web.post(RELAY_FETCH_PATH, with_checks(poll_envelopes))
 
