@@ -29,6 +29,10 @@ CHARTERS = {
 }
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
 _REACTIVATED = "You are an active member again as soon as the co-op has recorded this, usually within seconds."
+_AFTER_LEAVING = (
+    "Afterward, your site sells only your own products, and open orders go on while this node runs. The members stop "
+    "keeping your backup, so set 'backup_directory' or run `coopnode backup FILE`."
+)
 SHORT_ID_LENGTH = 12
 
 
@@ -115,7 +119,10 @@ def list_invitations(state: CliContext, revoke: str | None) -> None:
 def _print_joined(result: rpc_schemas.JoinResult) -> None:
     if result.reconnected:
         output.print_line(f"Found '{result.coop}' at {', '.join(result.reconnected)}.")
-        output.print_line("This node connects there whenever it runs. `coopnode status` shows its connections.")
+        if result.is_for_orders_only:
+            output.print_line("One of you is no longer a member, so the address serves only to finish open orders.")
+        else:
+            output.print_line("This node connects there whenever it runs. `coopnode status` shows its connections.")
         return
     output.print_line(f"Found the co-op '{result.coop}' with {output.pluralize(result.member_count, 'member')}.")
     if result.state == "member":
@@ -282,7 +289,7 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
         only_member = connectivity.reachable_members and connectivity.reachable_members.only_member
         if only_member and only_member.member == status.member and connectivity.members.other_members > 1:
             output.print_note("Yours is the only reachable node, so ask another member to make theirs reachable.")
-        output.print_note("Your site's guests follow their orders here, so keep this node on until those are done.")
+        output.print_note(_AFTER_LEAVING)
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
     result = state.execute_and_broadcast(rpc_schemas.LeaveCoop(reason))
     output.exit_if_json(result)
@@ -290,6 +297,8 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
         f"You will leave '{name}' when the notice period ends; `coopnode status` shows the date. Keep the node running "
         "until then. To stay, run `coopnode coop reactivate`."
     )
+    if yes:
+        output.print_line(_AFTER_LEAVING)
 
 
 coop.add_command(continue_coop)

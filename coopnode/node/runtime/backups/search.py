@@ -405,6 +405,11 @@ def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberI
     identities = (coop.identities[member_id] for member_id in coop.state.current)
     if matches := [identity for identity in identities if identity.current.next_hash == key_hash]:
         return matches
+    if any(identity.current.next_hash == key_hash for identity in coop.identities.values()):
+        raise InvalidInputError(
+            "You are no longer a member of '{coop}'. Restore your own backup with `coopnode restore`.",
+            coop=coop.state.name,
+        ).for_field("recovery_key")
     raise InvalidInputError(
         Message(
             "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. One that "

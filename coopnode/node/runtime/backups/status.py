@@ -118,8 +118,8 @@ def _describe_progress(progress: BackupProgress, newest: BackupFinding, unprotec
 
 def _describe_copies(copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding:
     advice = Message(
-        "Set a backup directory on another disk or S3 storage. As a member of a co-op, it is enough to keep this node "
-        "and another member's running."
+        "Set a backup directory on another disk or S3 storage. While you are a member of a co-op, it is enough to keep "
+        "this node and another member's running."
     )
     if not copies:
         return BackupFinding(

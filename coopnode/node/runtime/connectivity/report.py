@@ -112,6 +112,7 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
     reachable = ReachableMembers(len(answering), only_member, list(map(catalog.get_named_member, sorted(silent))))
     departures = _check_departures(tx, context, answering or advertised)
     dependence = findings.describe_reachable_members(reachable, members, is_leaving=bool(departures))
+    access_findings = () if context.has_left else findings.describe_peer_access(peer_access)  # No peer will check.
     relay = RelayUsage(
         is_enabled=server.is_enabled,
         members=list(map(catalog.get_named_member, server.reservations)),
@@ -126,7 +127,7 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
             *findings.describe_address_change(address_change),
             *departures,
             *(() if is_key_refused(tx, context) else dependence),
-            *(_add_start_time(tx, finding) for finding in findings.describe_peer_access(peer_access)),
+            *(_add_start_time(tx, finding) for finding in access_findings),
             *(_add_start_time(tx, finding) for finding in findings.describe_buyer_access(buyer_access)),
             *findings.describe_certificate(snapshot.certificate),
             *findings.describe_relay_usage(relay),

@@ -155,6 +155,16 @@ def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> models
     return models.LivenessFinding("admission_stalled", "error", text, _describe_quorum(quorum, total))
 
 
+def describe_departure(coop_name: str) -> models.LivenessFinding:
+    """Tell a former member what their node still does."""
+    text = Message(
+        "You are no longer a member of {coop}: this node sells only your own products, and finishes open orders.",
+        coop=coop_name,
+    )
+    advice = Message("If messages no longer reach a member, run `coopnode coop join` with their new address.")
+    return models.LivenessFinding("departed", "note", text, advice)
+
+
 def describe_admission(obstacle: models.AdmissionObstacle, *, is_running: bool) -> models.LivenessFinding:
     """Tell an applicant what their application waits for."""
     advice = Message("You need not apply again.")

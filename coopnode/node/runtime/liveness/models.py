@@ -96,7 +96,7 @@ class Continuation(Struct, frozen=True):
 
 
 class LivenessReport(Struct, frozen=True):
-    """Whether the co-op can record decisions. Only `findings` is set for an applicant, and nothing for an outsider."""
+    """Whether the co-op can record decisions. Only `findings` is set for an applicant or a former member."""
 
     findings: list[LivenessFinding] = []
     """The other fields in plain words. Empty if there is nothing to warn about."""

@@ -75,6 +75,8 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     if context.coop is None or versions.is_left_behind(context.coop.state):  # An alert says so.
         return models.LivenessReport()
     validation = ValidationContext(tx, context.coop, context.env.now_ms())
+    if context.has_left:
+        return models.LivenessReport([findings.describe_departure(validation.state.name)])
     if not context.is_member:
         is_applicant = context.member_id not in validation.state.members
         return (

@@ -31,7 +31,7 @@ NO_SHOP = NodeAccident("no_shop", Message("This directory has no shop that belon
 SHUT_OUT_COPY = NodeAccident(
     "outdated_copy",
     Message("The copy of this shop that your new keys have shut out may have orders that this one lacks."),
-    Message("If it was yours, add them with your previous recovery sheet; if it was a thief's, go on without them."),
+    Message("If it was yours and you have your previous recovery sheet, add them. Otherwise, go on without them."),
 )
 
 
