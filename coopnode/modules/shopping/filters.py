@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import Any
 
 from coopnode.common.money import format_milli, format_money
-from coopnode.common.units import get_unit_symbol
 from coopnode.modules.shopping import labels, trip_export
 from coopnode.modules.shopping.cart_pricing import build_cart_item, build_trip_cart
 from coopnode.modules.shopping.match_models import SellerOffer
@@ -36,7 +35,7 @@ def format_cart_offer(offer: SellerOffer) -> str:
 def format_line_quantity(line: ShoppingListLine) -> tuple[str, str]:
     """Return the value of a line's quantity field, and the symbol of its unit, if that has one."""
     quantity = get_line_quantity(line)
-    return format_milli(quantity.milli), get_unit_symbol(quantity.unit) or ""
+    return format_milli(quantity.milli), labels.get_line_unit_symbol(quantity.unit)
 
 
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:

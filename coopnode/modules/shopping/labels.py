@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.common import i18n
-from coopnode.common.units import BaseUnit
+from coopnode.common.money import format_number
+from coopnode.common.units import US_UNITS, BaseUnit, get_unit_symbol
 from coopnode.modules.shopping.match_models import EXCLUSION_SIGN, MatchedProduct, MatchReason, SellerOffer
 from coopnode.modules.shopping.optimality import OptimalityReport, OptimalityStatus
 from coopnode.modules.shopping.pack_counts import RequiredAmount
@@ -22,6 +23,8 @@ _UNITS = {
     BaseUnit.METER: ("mm", "m"),
     BaseUnit.SQUARE_METER: ("m²", "m²"),
 }
+_CUSTOMARY_UNITS = frozenset({"LBR", "ONZ", "FOT", "YRD", *US_UNITS, *US_UNITS.values()})
+"""Shown as they are, not in metric units."""
 _MILLI_PER_UNIT = 1_000
 _BP_PER_PERCENT = 100
 
@@ -63,8 +66,15 @@ def describe_drawbacks(product: MatchedProduct) -> list[str]:
     )
 
 
+def get_line_unit_symbol(code: str) -> str:
+    """Return the symbol of a list line's unit. The parser reads every gallon as imperial, which in the US it is not."""
+    return get_unit_symbol(US_UNITS.get(code, code) if i18n.get_country() == "US" else code)
+
+
 def format_required_amount(required: RequiredAmount) -> str:
     """Format an amount: "1.5 kg", "50 pieces", or "" for one pack of any size."""
+    if required.stated and required.stated.unit in _CUSTOMARY_UNITS:
+        return f"{_format_milli(required.stated.milli)}\u00a0{get_line_unit_symbol(required.stated.unit)}"
     if required.measure in _UNITS:
         small, large = _UNITS[required.measure]
         if required.amount < _MILLI_PER_UNIT and required.measure is not BaseUnit.SQUARE_METER:
@@ -83,6 +93,8 @@ def format_required_amount(required: RequiredAmount) -> str:
 
 def format_offer_quantity(offer: SellerOffer, required: RequiredAmount) -> str:
     """Format the quantity to buy: "2 ×", or an amount for bulk goods."""
+    if offer.pack.bulk_quantity and (unit := offer.listing.get("unit", "")) in _CUSTOMARY_UNITS:
+        return f"{format_number(offer.pack.bulk_quantity)}\u00a0{get_unit_symbol(unit)}"
     if offer.pack.bulk_quantity:
         return format_required_amount(RequiredAmount(offer.pack.size, required.measure))
     return f"{i18n.format_integer(offer.quantity)}\u00a0×"

@@ -48,6 +48,8 @@ _LAST_REMARK = re.compile(r"\(\d{2,4}\)$|[,(][^,(]*(?<!\d )\b([^\W\d]+)\)?$")
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
+_ROUND_FRACTIONS = (1, 2, 4, 10, 8, 100)
+"""Into how many parts people divide a unit, the most likely first."""
 _DOZEN = "DZN"
 _PAIR = "PR"
 _SHEET = "XST"
@@ -95,6 +97,8 @@ class RequiredAmount:
     """For pieces, the line. If it is like "12 x" and a listing's code or whole title, it counts packs."""
     us_amount: int = field(default=0, compare=False)
     """For gallons, quarts and pints, the amount if they are US measures."""
+    stated: LineQuantity | None = field(default=None, compare=False)
+    """For a measure, the quantity as the line has it."""
 
 
 class PackOption(Struct, frozen=True):
@@ -140,7 +144,7 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
         )
     us_amount = unit_prices.get_pack_amount(units.US_UNITS.get(line.quantity.unit, ""), line.quantity.milli)
     us_milli = us_amount[1] // _MICRO_PER_MILLI if us_amount else 0
-    return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure, us_amount=us_milli)
+    return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure, us_amount=us_milli, stated=line.quantity)
 
 
 def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOption | None:
@@ -226,8 +230,10 @@ def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAm
     """For goods weighed or cut to order, return a single pack: the least that covers the line and can be ordered."""
     needed = Fraction(required.amount * _MICRO_PER_MILLI, unit_micro)
     step = unit_prices.get_quantity_step(listing)
-    is_whole = ceil(needed) * unit_micro // _MICRO_PER_MILLI == required.amount  # 1 lb has become 453 g
-    needed = Fraction(max(ceil(needed) if is_whole else needed, listing.get("min_quantity", 0)))
+    # Amounts are rounded down: 1 lb has become 453 g, and 1/2 lb 226 g.
+    rounded = (Fraction(ceil(needed * parts), parts) for parts in _ROUND_FRACTIONS)
+    needed = next((row for row in rounded if row * unit_micro // _MICRO_PER_MILLI == required.amount), needed)
+    needed = max(needed, Fraction(listing.get("min_quantity", 0)))
     quantity = decode_decimal(ceil(needed / Fraction(step)) * step)
     priced = list[SupplyPriceTier]()
     if price := listing["price"]:

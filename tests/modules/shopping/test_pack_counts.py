@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import Any
 
 import pytest
 
+from coopnode.common import i18n
 from coopnode.common.units import BaseUnit
-from coopnode.modules.shopping import pack_counts
+from coopnode.modules.shopping import labels, pack_counts
 from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
+from coopnode.modules.shopping.parser.parse import parse_line
 
 pytestmark = pytest.mark.quick
 
@@ -138,3 +141,20 @@ def test_package_unit_is_inferred_from_item_name(item: str, package: str) -> Non
     assert pack_counts.get_required_amount(ShoppingListLine("", item, LineQuantity(10_000, "C62"))) == RequiredAmount(
         10, BaseUnit.PIECE, package
     )
+
+
+@pytest.mark.parametrize(
+    ("milli", "unit", "pounds"), [(500, "LBR", "0.5"), (1_750, "LBR", "1.75"), (12_000, "ONZ", "0.75")]
+)
+def test_fraction_of_a_pound_is_ordered_exactly(milli: int, unit: str, pounds: str) -> None:
+    required = pack_counts.get_required_amount(ShoppingListLine("", "beef", LineQuantity(milli, unit)))
+    pack = pack_counts.build_pack_option(make_listing("Beef", unit="LBR", quantity_step=Decimal("0.001")), required)
+    assert pack is not None
+    assert (pack.bulk_quantity, pack.get_quantity_needed(required)) == (Decimal(pounds), 1)
+
+
+def test_us_site_labels_amounts_as_they_were_written() -> None:
+    lines = map(parse_line, ("1.5 lb ground beef", "1 gallon milk"))
+    with i18n.use_country("US"):
+        amounts = [labels.format_required_amount(pack_counts.get_required_amount(line)) for line in lines if line]
+    assert amounts == ["1.5\u00a0lb", "1\u00a0gal"]
