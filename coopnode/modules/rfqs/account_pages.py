@@ -44,7 +44,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     def build_comparison(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         rfq = requests.load_rfq(tx, context, access.company.account_id, request.match_info["id"])
         return {
-            "rfq": rfq,
+            "rfq": company_requests.mark_ordered(tx, rfq),
             "purchases": {
                 answer.order: company_requests.find_purchase(tx, bytes.fromhex(answer.order)) for answer in rfq.answers
             },

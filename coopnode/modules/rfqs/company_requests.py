@@ -16,7 +16,7 @@ from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.rfqs import comparison
 from coopnode.modules.rfqs import service as requests
-from coopnode.modules.rfqs.rpc_schemas import SendRfq
+from coopnode.modules.rfqs.rpc_schemas import RfqView, SendRfq
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -155,6 +155,16 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
         row.status not in purchases.UNSOLD_STATUSES for row in tx.table(OrderTable).list_by_cart(purchase.cart_id)
     )
     return purchase if is_sold else None
+
+
+def mark_ordered(tx: Transaction, rfq: RfqView) -> RfqView:
+    """Return an RFQ in which accepted quotes are ordered. A company orders in a new thread, so theirs stay open."""
+    answers = []
+    for answer in rfq.answers:
+        purchase = find_purchase(tx, bytes.fromhex(answer.order))
+        is_ordered = purchase is not None and purchase.status is PurchaseStatus.ORDERED
+        answers.append(msgspec.structs.replace(answer, status=OrderStatus.ORDERED.value) if is_ordered else answer)
+    return msgspec.structs.replace(rfq, answers=answers)
 
 
 def notify_requester(tx: Transaction, local: LocalOrder, seen_count: int) -> None:
