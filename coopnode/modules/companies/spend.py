@@ -24,13 +24,15 @@ from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import archive, files
 from coopnode.shop.invoices.models import DocumentFormat, DocumentKind
+from coopnode.shop.orders.buyer_automation import find_selected_method
 from coopnode.shop.orders.exports import UTF8_BOM
 from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 CSV_COLUMNS = (
     *("date", "purchase_order_number", "seller", "order", "status", "cost_center", "requester", "approver"),
@@ -115,11 +117,22 @@ def list_orders(tx: Transaction, catalog: CatalogReader, purchases: Sequence[Pur
                 status=OrderStatus(row.status),
                 payment_status=row.payment_status,
                 display_status=row.display_status,
-                total_minor=row.total_minor,
+                total_minor=_get_total_minor(tx, row),
                 currency=row.currency,
             )
             orders.append((purchase, order))
     return orders
+
+
+def _get_total_minor(tx: Transaction, row: OrderRow) -> int:
+    """Return an order's total. That of an open quote includes the shipping method that was chosen at checkout."""
+    if row.status != OrderStatus.QUOTED:
+        return row.total_minor
+    order = load_order(tx, row.thread_id)
+    index = find_selected_method(order, tx.table(OrderTable).get_price_limit(row.thread_id))
+    return (
+        row.total_minor if order.quote is None or index is None else compute_quote_total(order.quote, index).total_minor
+    )
 
 
 def list_period_orders(

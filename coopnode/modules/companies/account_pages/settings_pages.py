@@ -19,6 +19,7 @@ from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.headers import download_response
 from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_posted_form
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.pages.saved_pages import parse_address, to_address_fields
 from coopnode.shop.buyers.pages.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
@@ -48,7 +49,9 @@ async def show_registration(
             **_get_address_choices(),
         }
 
-    form = {"currency": auth.node.context.config.currency, **(form or {})}
+    context = auth.node.context
+    country = await auth.node.read(get_shop_country, context)
+    form = {"currency": context.config.currency, "billing_country": country, **(form or {})}
     return await auth.render(request, session, "company/register", build, form=form, error=error)
 
 
