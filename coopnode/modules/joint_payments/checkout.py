@@ -52,7 +52,7 @@ def offer_joint_payment(
     estimates: Sequence[estimate.SellerEstimate],
     delivery: ConsolidatedDeliverySchema | None,
 ) -> JointPaymentOfferSchema | None:
-    """Offer one payment if it replaces at least two. A company keeps its trade accounts."""
+    """Offer one payment if it replaces at least two. A total without its tax, or on account, is left out."""
     parts = [
         _CartPart(
             row.seller,
@@ -62,7 +62,9 @@ def offer_joint_payment(
             is_fetched=row.collector_id is not None,
         )
         for row in estimates
-        if row.can_be_ordered and all(method.name != ON_ACCOUNT for method in row.payment_methods)
+        if row.can_be_ordered
+        and not row.has_unknown_tax
+        and all(method.name != ON_ACCOUNT for method in row.payment_methods)
     ]
     if delivery is not None:
         cost = delivery.cost

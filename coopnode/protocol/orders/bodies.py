@@ -232,6 +232,7 @@ class QuoteBody(TypedDict, total=False):
     delivery_dates: Rows
     discount_code: str
     emails_payment_details: bool
+    lacks_tax: bool
     export: bool
     fixed_discount: bool
     fee_bp: int

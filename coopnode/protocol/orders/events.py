@@ -403,6 +403,7 @@ EVENT_SCHEMAS: dict[
             "block": validation.integer(0, 2**48),
             "payment_methods": validation.array(PAYMENT_METHOD, 1, MAX_PAYMENT_METHODS),
             "emails_payment_details": validation.boolean,
+            "lacks_tax": validation.boolean,
             "payment_reference": validation.text(5, 25),  # ISO 11649
             "text": _TEXT,
             "tax_country": _COUNTRY,  # whose rates apply to shipped and digital goods

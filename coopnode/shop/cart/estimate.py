@@ -30,10 +30,8 @@ from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBo
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import (
     OrderTotal,
-    TaxCategory,
     compute_line_amount,
     compute_total,
-    get_tax_rate,
     is_deposit,
     list_quoted_lines,
 )
@@ -52,6 +50,7 @@ from coopnode.shop.payments.schemas import JointPaymentOfferSchema, PaymentOptio
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.taxes.decision import follows_eu_rules
+from coopnode.shop.taxes.held_orders import expects_hold
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
 RecordBody = Mapping[str, Any]
@@ -91,6 +90,8 @@ class SellerEstimate:
     taxed_lines: tuple[tuple[QuoteLine, ...], ...] = ((), ())
     """The quote's lines if the goods are picked up, and if they are shipped. Their tax can differ."""
     tax_depends_on: tuple[str, ...] = ()
+    has_unknown_tax: bool = False
+    """Whether the order would wait for the seller to add a tax rate, so that its total is not final."""
     fixed_days: Mapping[str, DeliveryDaysSchema] = field(default_factory=dict)
     """By the name of the shipping method."""
     exemption_reason: str = ""
@@ -221,9 +222,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
         taxes=build_taxes(total, currency) if estimate.can_be_ordered else (),
-        has_unknown_tax=any(
-            get_tax_rate(row.quoted).category is TaxCategory.UNKNOWN for row in estimate.lines if row.quoted
-        ),
+        has_unknown_tax=estimate.has_unknown_tax,
         tax_depends_on=estimate.tax_depends_on,
         exemption_reason=estimate.exemption_reason,
         discount_key=estimate.discount_key.hex(),
@@ -332,6 +331,7 @@ def _estimate_seller(
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),
             tax_depends_on=() if exemption_reason else tuple(tax_fields),
+            has_unknown_tax=expects_hold(tx, context, seller_terms, quoted.lines),
             exemption_reason=exemption_reason,
         )
 

@@ -20,6 +20,9 @@ NOT_ACCEPTED = Message(
 NOT_PAID = Message(
     "This order has expired because it was not paid in time. Any late payment is due back to the buyer."
 ).id
+NOT_APPROVED = Message(
+    "This order has expired because its change was not approved in time. Any payment is due back to the buyer."
+).id
 NOT_COLLECTED = Message(
     "This order has expired because it was not picked up in time. Any late payment is due back to the buyer."
 ).id
@@ -68,7 +71,7 @@ CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will p
 ERASURE_REQUEST = Message("Please delete my name and address as soon as the law allows.").id
 """Not one of `AUTOMATIC_MESSAGES`: the buyer sends it, so no node generates it again after a restore."""
 HOLD_MESSAGES = frozenset({NOT_RESERVED, CREDIT_HOLD, CHECKING_AREA, MISSING_TAX})
-EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
+EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_APPROVED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}

@@ -190,9 +190,9 @@ def sum_order_totals(orders: Iterable[OrderView]) -> list[PriceSchema]:
     return [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
 
 
-def format_payment_method(method: PaymentOptionSchema) -> str:
+def format_payment_method(method: PaymentOptionSchema, *, shows_term: bool = True) -> str:
     """Return a payment method's name and terms."""
-    return payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+    return payment_views.describe_payment_method(method.name, method.kind, method.due_days if shows_term else None)
 
 
 def list_suitable_payments(

@@ -206,9 +206,8 @@ def _get_next_seller_action(order: OrderState) -> str:
         return OrderEventKind.COMMENT
     if order.reported_paid_minor > order.paid_minor and not order.is_collected:
         return OrderEventKind.CONFIRM_PAYMENT
-    is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
     surplus_minor = -payment_status.get_balance_minor(order) - payment_status.get_proposed_increase_minor(order)
-    if order.foreign_balances or (surplus_minor > 0 and not is_negotiating):
+    if order.foreign_balances or surplus_minor > 0:
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value
@@ -229,7 +228,8 @@ def _is_erasure_due(order: OrderState, customer: CustomerDetails) -> bool:
         return False
     # A guest who has erased their order page cannot confirm receipt, so shipping ends the order.
     is_unfulfilled = order.status is OrderStatus.ACCEPTED or get_display_status(order) in ("ready", "packed")
-    return not is_unfulfilled and payment_status.get_balance_minor(order) == 0
+    is_prepaid = payment_status.is_negotiating(order) and order.paid_minor > order.refunded_minor
+    return not is_unfulfilled and not is_prepaid and payment_status.get_balance_minor(order) == 0
 
 
 def _is_unbilled(order: OrderState) -> bool:

@@ -553,6 +553,8 @@ def _require_refund_due(order: OrderState, fields: Mapping[str, Any]) -> None:
 def _check_reminder(tx: Transaction, order: OrderState) -> None:
     if not payment_status.get_amount_due_minor(order):
         raise InvalidInputError("The customer owes nothing on this order.")
+    if payment_status.is_held_for_tax(order):
+        raise InvalidInputError("This order's total still lacks its tax. Add the rate under Taxes first.")
     account = identify_account(get_payee_account(order))
     if account and is_suspect_account(tx, order, account):
         raise InvalidInputError(

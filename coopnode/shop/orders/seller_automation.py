@@ -118,7 +118,7 @@ def _find_lost_terms(order: OrderState) -> str:
 
 
 def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
-    """Accept, reject or requote a placed order and return True, or leave it waiting."""
+    """Accept, reject, requote or hold a placed order and return True, or leave it waiting."""
     context = mailbox.context
     if was_told(order, automatic_texts.RUN_SHORT):  # Only the seller knows what is left for it.
         return False
@@ -146,8 +146,9 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         reservations.clear_cooldown(mailbox.tx, order)
         delivery_days.take_place(mailbox.tx, thread_id, order)
     if _awaits_tax(mailbox.tx, terms, order):
-        _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
-    elif not has_credit:
+        # The remaining steps must see this comment, or they would ask for payment. Sending it runs them again.
+        return _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
+    if not has_credit:
         _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
     elif not can_hold or joint.require_funds.run_until_result(mailbox.tx, context, order):
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
@@ -214,16 +215,21 @@ def _needs_vat_id_check(tx: Transaction, context: NodeContext, order: OrderState
     return account.verified_vat_id != loading.get_buyer_vat_id(tx, order)
 
 
+def _is_taxed_by_table(order: OrderState) -> bool:
+    return not (is_pickup_route(order) or is_group_buy_share(order))
+
+
 def _awaits_tax(tx: Transaction, terms: SellerTerms, order: OrderState) -> bool:
-    is_from_table = not (is_pickup_route(order) or is_group_buy_share(order))
-    return is_from_table and lacks_tax(tx, terms, (line.quoted for line in order.lines))
+    return _is_taxed_by_table(order) and lacks_tax(tx, terms, (line.quoted for line in order.lines))
 
 
-def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
-    """Tell the buyer, once, why their order is not accepted yet."""
+def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> bool:
+    """Tell the buyer, once, why their order is not accepted yet. Return whether this call did."""
     body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": text}
-    if not any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
-        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+    if any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
+        return False
+    sending.send_event(mailbox, order, OrderSide.SELLER, body)
+    return True
 
 
 def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
@@ -284,6 +290,8 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         body["commission"] = {**draft.commission, "on_statement": True}
     if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
         body["tax_country"] = tax_country
+    if _is_taxed_by_table(order) and lacks_tax(tx, terms, draft.lines):
+        body["lacks_tax"] = True
     body |= offers.build_date_fields(offer, draft) or delivery_days.build_quote_fields(
         tx, terms, order, draft.shipping_methods
     )

@@ -25,7 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import loading, sending
 from coopnode.shop.orders.amendments import drafts
-from coopnode.shop.payments.status import get_balance_minor
+from coopnode.shop.payments.status import get_balance_minor, is_negotiating
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +80,7 @@ def record_payment(
         return PaymentOutcome.ORDER_CLOSED
     if get_balance_minor(order) < 0:
         return PaymentOutcome.OVERPAID
-    return PaymentOutcome.PARTIAL if get_balance_minor(order) else PaymentOutcome.PAID
+    return PaymentOutcome.PARTIAL if get_balance_minor(order) or is_negotiating(order) else PaymentOutcome.PAID
 
 
 def record_refund(

@@ -71,6 +71,9 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     method: PaymentOptionSchema | None
     due_ms: Annotated[TimestampMs | None, describe_field("When the oldest unpaid amount is due.")]
     amount_due: Annotated[PriceSchema | None, describe_field("What to pay now; null if nothing is owed.")]
+    awaits_tax: Annotated[bool, describe_field("Whether it is too early to pay, because the total lacks its tax.")] = (
+        False
+    )
     reference: Annotated[str, describe_field("To be quoted with the payment; an ISO 11649 creditor reference.")]
     account: Annotated[BankAccountSchema | None, describe_field("Where to transfer `amount_due`.")]
     url: Annotated[str, describe_field("Where to pay `amount_due` online.")]

@@ -166,8 +166,15 @@ def get_proposed_increase_minor(order: OrderState) -> int:
     return max(0, pending.body["total_minor"] - order.total.total_minor) if pending else 0
 
 
+def is_negotiating(order: OrderState) -> bool:
+    """Return whether an order may yet be placed, so that a payment counts toward it and is not due back."""
+    return order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)
+
+
 def get_balance_minor(order: OrderState) -> int:
     """Return what the buyer owes or, if negative, gets back. They do not get back a late payment of a closed debt."""
+    if is_negotiating(order):
+        return 0
     balance_minor = order.balance_due_minor - _get_unacknowledged_minor(order)
     if balance_minor < 0 and (closed_at := find_closed_debt(order)):
         from coopnode.protocol.orders.reducer import reduce_order  # imported on first use to keep startup fast
@@ -187,6 +194,8 @@ def get_payment_status(order: OrderState) -> PaymentStatusName:
         return "partly_paid" if has_paid else "unpaid"
     if order.foreign_balances:
         return "refund_due"
+    if has_paid and is_negotiating(order):  # The total is not agreed yet.
+        return "partly_paid"
     if has_paid:
         return "paid"
     return "refunded" if order.refunded_minor else ""
@@ -306,17 +315,19 @@ def is_invoiced_monthly(order: OrderState) -> bool:
 
 def is_held_for_tax(order: OrderState) -> bool:
     """Return whether the seller has said that the total still lacks its tax, so that it is too early to pay."""
+    if order.status is not OrderStatus.ORDERED:
+        return False
+    if (order.quote or {}).get("lacks_tax"):
+        return True
+    # The seller's tax settings may have changed since the quote.
     comments = iter_events(order, OrderEventKind.COMMENT)
-    return (
-        order.status is OrderStatus.ORDERED
-        and any(get_tax_rate(line.quoted).category is TaxCategory.UNKNOWN for line in order.lines)
-        and any(event.side is OrderSide.SELLER and event.body.get("text") == MISSING_TAX for event in comments)
-    )
+    is_told = any(event.side is OrderSide.SELLER and event.body.get("text") == MISSING_TAX for event in comments)
+    return is_told and any(get_tax_rate(line.quoted).category is TaxCategory.UNKNOWN for line in order.lines)
 
 
 def get_amount_due_minor(order: OrderState) -> int:
     """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
-    if get_payment_status(order) not in OPEN_STATUSES:
+    if get_payment_status(order) not in OPEN_STATUSES or is_negotiating(order):
         return 0
     if order.is_collected:
         return get_balance_minor(order)

@@ -23,8 +23,19 @@ MAX_RESUMED_ORDERS = 500
 
 def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     """Return whether a line's tax is unknown, and cannot simply be stated on the invoice as part of its price."""
+    return _needs_rate(terms, lines) and not load_invoice_settings(tx).exemption_reason
+
+
+def expects_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
+    """Like `lacks_tax`, for any seller's part of a cart. Another member without rates may well be exempt."""
+    if terms.member_id == context.member_id:
+        return lacks_tax(tx, terms, lines)
+    return _needs_rate(terms, lines) and bool(terms.tax_table.places)
+
+
+def _needs_rate(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     untaxed = [line for line in lines if get_tax_rate(line).category is TaxCategory.UNKNOWN]
-    if not untaxed or follows_eu_rules(terms.tax_origin) or load_invoice_settings(tx).exemption_reason:
+    if not untaxed or follows_eu_rules(terms.tax_origin):
         return False
     # An invoice can state a rate, but not whose tax it is.
     has_rates = any("tax_bp" in (terms.get_listing(line["sku"]) or {}) for line in untaxed)

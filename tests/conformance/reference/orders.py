@@ -229,6 +229,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "discount_code": SHORT_TEXT,
             "fixed_discount": boolean,
             "emails_payment_details": boolean,
+            "lacks_tax": boolean,
             "payment_reference": text_field(5, 25),
             "text": TEXT,
             "tax_country": COUNTRY,

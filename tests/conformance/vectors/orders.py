@@ -446,6 +446,7 @@ def build_order_vectors() -> list[Vector]:
     methods = [{"name": "cash", "kind": "pickup"}, {"name": "transfer", "kind": "transfer", "account": ACCOUNT}]
     offered = make_quoted(payment_methods=methods, payment_reference="RF18539007547034", emails_payment_details=True)
     placement = {"quote": offered.last_id, "shipping_method": 0, "total_minor": TOTAL}
+    add_case("quote lacks tax", "it changes no total", make_quoted(lacks_tax=True))
     add_case("payment method", "the second", offered.from_buyer("place_order", **placement, payment_method=1))
     add_rejected("no payment method", "one is required", "out_of_range", offered.from_buyer("place_order", **placement))
     add_rejected("unknown payment method", "the quote has none", "out_of_range", make_ordered(payment_method=0))

@@ -96,6 +96,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.QUOTE: {
         "emails_payment_details": True,
+        "lacks_tax": True,
         "discount_code": "SPRING",
         "fixed_discount": True,
         "lines": [

@@ -11,12 +11,14 @@ import pytest
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.legal.rpc_schemas import SetLegalText
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
+from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from tests.shop.cart.guest_shop import MILL
 from tests.shop.cart.guest_shop import shop as shop
 from tests.support.admin_session import log_in_admin
@@ -306,3 +308,16 @@ async def test_page_for_several_shops_starts_with_a_summary(shop: RunningNode) -
     summary = set(page.text[: page.text.index("Expected total")].split())
     numbers = {word for word in summary if word.endswith("-00001")}  # An accepted order goes by its number.
     assert len(numbers | (references & summary)) == len(references)
+
+
+async def test_checkout_says_that_tax_is_still_to_be_added(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetInvoiceSettings), country="US", postcode="78701")
+    await shop.perform(rpc(SetTaxRate), destination="US-TX", percent="6.25", name="State")
+    await shop.perform(rpc(SetTaxRate), destination="US-TX", percent="2", name="Austin", postcode="787", priority=2)
+    await shop.perform(rpc(SetShippingMethod), **PARCEL)
+    await shop.perform(rpc(AddListing), sku="rye", listing=RYE | {"tax_included": False}, quantity_milli=9_000)
+    guest, form = await open_checkout(shop, ("rye", 1))
+    form |= {"update": "1", "shipping_country": "US", "shipping_region": "TX"}
+    for postcode, is_final in (("78704", True), ("78664", False)):
+        text = (await expect_review(guest, form | {"shipping_postcode": postcode}, 200)).text
+        assert ("You will not be charged more" in text, "Tax is still to be added" in text) == (is_final, not is_final)

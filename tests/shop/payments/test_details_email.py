@@ -8,14 +8,17 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.buyers.guests.emails import EMAIL_JOB
 from coopnode.shop.cart import checkout
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from tests.support.notifications import take_due_emails
-from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
+from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.quick
@@ -23,6 +26,7 @@ pytestmark = pytest.mark.quick
 
 IBAN = "DE89 3704 0044 0532 0130 00"
 URL = "https://pay.example.org/anna"
+ROUND_ROCK = {"street": "9 Elm St", "city": "Round Rock", "region": "TX", "postcode": "78664", "country": "US"}
 GIL = "gil@example.org"
 
 
@@ -38,14 +42,22 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def buy(
-    env: OrderEnvironment, method: str, *, site: str = "bert", email: str = GIL, quantity: int = 2
+    env: OrderEnvironment,
+    method: str,
+    *,
+    site: str = "bert",
+    email: str = GIL,
+    quantity: int = 2,
+    sku: str = "flour",
+    address: dict[str, str] | None = None,
 ) -> tuple[str, str]:
     """Return a guest order's ID, and the text of the site's confirmation."""
     context = env.net[site].context
-    limit = PriceLimit(10**6, "EUR", "parcel")
+    limit = PriceLimit(1_000 * quantity, "EUR", "parcel")
     token = checkout.generate_access_token(context.env)
-    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("flour", quantity),), limit, payment_method=method)
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, ((sku, quantity),), limit, payment_method=method)
     customer = CUSTOMER | ({"email": email} if email else {"phone": "041 123 45 67"})
+    customer |= {"shipping_address": address} if address else {}
     env.post.execute(site, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
     rows = context.database.read(checkout.list_checkout_orders, context, token)
     return rows[0].thread_id.hex(), context.database.read(
@@ -90,3 +102,23 @@ def test_site_promises_no_email_that_will_not_come(env: OrderEnvironment) -> Non
     assert "This shop sends no email" in confirmation
     assert "payee name check" in confirmation
     assert take_texts(env) == []
+
+
+def test_total_without_tax_is_not_requested_and_an_unanswered_change_expires(env: OrderEnvironment) -> None:
+    run(env, SetInvoiceSettings, country="US", postcode="78701", tax_number="")
+    run(env, SetTaxRate, destination="US-TX", percent="6.25", name="State")
+    run(env, SetTaxRate, destination="US-TX", percent="2", name="Austin", postcode="78701...78759", priority=2)
+    listing = {"title": "Soap", "price_minor": 1_000, "currency": "EUR", "tax_included": False}
+    run(env, AddListing, sku="soap", listing=listing)
+    order, confirmation = buy(env, "transfer", sku="soap", address=ROUND_ROCK)
+    assert "Do not pay yet" in confirmation
+    assert take_texts(env) == []
+    env.send_event("anna", order, "confirm_payment", amount_minor=2_000)
+    run(env, SetTaxRate, destination="US-TX", percent="2", name="Round Rock", postcode="78664", priority=2)
+    view = env.view_order("anna", order)
+    assert (view["status"], view["payment"]["status"], view["balance_due"]["minor"]) == ("quoted", "partly_paid", 0)
+    env.net.clock.tick(8 * 24 * 60)
+    env.post.run_maintenance()
+    env.post.deliver_all()
+    view = env.view_order("anna", order)
+    assert (view["display_status"], view["next_action"], view["balance_due"]["minor"]) == ("expired", "refund", -2_000)

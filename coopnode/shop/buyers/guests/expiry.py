@@ -1,4 +1,4 @@
-"""Expiry of orders that are not paid or not collected.
+"""Expiry of orders that are not approved, not paid or not collected.
 
 The seller's node ends them with ordinary events, so the goods go back into stock. A payment that arrives later is
 recorded and shown as a refund due.
@@ -43,7 +43,7 @@ class OrderExpiry(Struct, frozen=True):
 def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> OrderExpiry | None:
     """Return the expiry of one of this member's sales, or None if it has none. Only the seller's clock is used.
 
-    An order on which anything was paid, or whose goods have left the shop, is left to the seller.
+    A placed order on which anything was paid, or whose goods have left the shop, is left to the seller.
     """
     expiry = _get_regular_expiry(tx, order)
     now_ms = context.env.now_ms()
@@ -61,6 +61,8 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 
 
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+    if order.status is OrderStatus.QUOTED:
+        return _get_approval_expiry(tx, order)
     if (
         order.quote is None
         or order.placement is None
@@ -96,9 +98,23 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
     return None
 
 
+def _get_approval_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+    """Return when a quote ends that has been paid for, or has replaced a guest's order."""
+    if is_entered_by_seller(order) or group_buys.is_group_buy_share(order):
+        return None
+    was_placed = any(iter_events(order, OrderEventKind.PLACE_ORDER))
+    is_ended_by_collector = "joint_payment" in (order.request or {})
+    is_abandoned = was_placed and is_guest_party(order.buyer) and not is_ended_by_collector
+    if not is_abandoned and order.paid_minor <= order.refunded_minor:
+        return None
+    *_, quote = iter_events(order, OrderEventKind.QUOTE)
+    at_ms = quote.message.sent_at_ms + limits.load_limits(tx).payment_days * DAY_MS
+    return OrderExpiry(max(at_ms, quote.body["until_ms"]), automatic_texts.NOT_APPROVED)
+
+
 def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
     """Return the seller's events that end an expired order."""
-    if order.status is OrderStatus.ORDERED:
+    if order.status in (OrderStatus.QUOTED, OrderStatus.ORDERED):
         return [{"event": OrderEventKind.REJECT.value, "reason": message}]
     bodies: list[EventBody] = []
     if any(line.unfulfilled for line in order.lines):
