@@ -29,7 +29,7 @@ from coopnode.node.server.api.endpoints import (
 )
 from coopnode.node.server.api.routing import bind_operation
 from coopnode.node.server.services.container import WebServices
-from coopnode.shop.cart.endpoints import CHECKOUT, RANDOM_UUID_PATTERN
+from coopnode.shop.cart.endpoints import CHECKOUT, ORDER_EVENT, RANDOM_UUID_PATTERN
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.webhooks.idempotency import IDEMPOTENCY_KEY_PATTERN
 from coopnode.shop.webhooks.schemas import OrderWebhookPayload
@@ -208,8 +208,8 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         spec |= {"tags": ["admin"], "security": [{SECURITY_SCHEME: [scope.value for scope in endpoint.scopes]}]}
         spec["parameters"] += [_IDEMPOTENCY_KEY] * endpoint.is_mutating
         problems += [401, 403] + [422] * endpoint.is_mutating
-    elif endpoint is CHECKOUT:
-        spec["parameters"].append(_CHECKOUT_KEY)
+    elif endpoint is CHECKOUT or endpoint is ORDER_EVENT:
+        spec["parameters"].append(_CHECKOUT_KEY if endpoint is CHECKOUT else _IDEMPOTENCY_KEY)
         problems.append(422)
     error_responses = {str(status): {"$ref": f"#/components/responses/Problem{status}"} for status in sorted(problems)}
     content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}

@@ -6,17 +6,22 @@ cannot check out, which would let them place orders for unsuspecting visitors.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from dataclasses import replace
 
 import msgspec
 from aiohttp import web
 
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import translate_message
 from coopnode.node.server.api import catalog
 from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.shop.cart import checkout as cart_checkout
@@ -24,15 +29,16 @@ from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import build_destination, create_checkout_service, to_seller_order
 from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE
 from coopnode.shop.cart.models import CartItem, ShoppingCart
-from coopnode.shop.cart.retries import identify_checkout
+from coopnode.shop.cart.retries import identify_checkout, identify_event
 from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
 from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.schemas import BuyerOrderSchema, OrderEventRequest
+from coopnode.shop.orders.schemas import EVENT_DATA_EXAMPLES, BuyerOrderSchema, OrderEventRequest
 from coopnode.shop.orders.views import build_optional_price, build_taxes
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.payments.transfer_download import respond_with_transfer_file
 from coopnode.shop.products.locations import locate_delivery, parse_location
+from coopnode.shop.webhooks import idempotency
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -91,14 +97,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         access_token = request.match_info["access_token"]
         body = await parse_json_body(request, OrderEventRequest)
-
-        def add_event(tx: Transaction) -> None:
-            return cart_checkout.submit_buyer_event(
-                tx, node.context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
-            )
-
-        await node.run_action(add_event)
-        return await respond_with_orders(access_token)
+        fingerprint = identify_event(access_token, body, request.headers.get("Idempotency-Key"))
+        is_new = await node.run_action(lambda tx: _submit_event_once(tx, node.context, access_token, body, fingerprint))
+        response = await respond_with_orders(access_token)
+        if not is_new:
+            response.headers["Idempotent-Replayed"] = "true"
+        return response
 
     async def get_transfer_file(request: web.Request) -> web.Response:
         """Return a pain.001 file for a checkout's bank transfers."""
@@ -132,6 +136,35 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(ORDER_EVENT, post_order_event)
     yield from bind_operation(TRANSFER_FILE, get_transfer_file)
+
+
+def _submit_event_once(
+    tx: Transaction,
+    context: NodeContext,
+    access_token: str,
+    body: OrderEventRequest,
+    fingerprint: idempotency.RequestFingerprint | None,
+) -> bool:
+    """Send a buyer's event, or return False if its key has been used for it before. Raises NodeError."""
+    now_ms = context.env.now_ms()
+    if fingerprint and idempotency.find_previous(tx, fingerprint, now_ms):
+        return False
+    thread_id = cart_checkout.get_payable_id(tx, context, access_token, body.order, guests_only=True)
+    earlier_count = len(load_order(tx, thread_id).history)
+    try:
+        cart_checkout.submit_buyer_event(
+            tx, context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
+        )
+    except InvalidInputError as error:
+        if error.code != RejectionReason.WRONG_SHAPE:
+            raise
+        example = json.dumps(EVENT_DATA_EXAMPLES[body.action])
+        reason = f"{translate_message(error)} Example of `data` for {body.action}: {example}"
+        raise InvalidInputError("{reason}", reason=reason, code=error.code) from error
+    # A request without effect stores no key, so that the guest's quota of events also limits their keys.
+    if fingerprint and len(load_order(tx, thread_id).history) > earlier_count:
+        idempotency.claim_key(tx, fingerprint, now_ms)
+    return True
 
 
 def _include_selected_shipping(tx: Transaction, view: CheckoutOrderView) -> CheckoutOrderView:

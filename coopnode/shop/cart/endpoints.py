@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from coopnode.common import schemas
 from coopnode.node.server.api.endpoints import XML, ApiEndpoint
 from coopnode.shop.cart.schemas import CartEstimateRequest, CartEstimateResponse, CheckoutRequest, CheckoutResponse
@@ -47,6 +49,11 @@ ORDER_EVENT = ApiEndpoint(
     "Submit an order event as the buyer.",
     CheckoutResponse,
     body_type=order_schemas.OrderEventRequest,
+    description=(
+        "To retry safely, send an `Idempotency-Key`. Without one, a retry cancels, returns or comments again.\n\n"
+        "Examples of `data`:\n\n"
+        + "\n".join(f"- {action}: `{json.dumps(data)}`" for action, data in order_schemas.EVENT_DATA_EXAMPLES.items())
+    ),
     is_mutating=True,
     can_return_404=True,
 )

@@ -1,4 +1,4 @@
-"""Recognizes a repeated API checkout by its `Idempotency-Key` header or its `access_token`."""
+"""Recognizes a buyer's repeated API request by its `Idempotency-Key` header, or a checkout by its `access_token`."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.shop.cart.checkout import ACCESS_TOKEN_BYTES, generate_access_token
 from coopnode.shop.cart.endpoints import RANDOM_UUID_PATTERN
 from coopnode.shop.cart.schemas import CheckoutRequest
+from coopnode.shop.orders.schemas import OrderEventRequest
 from coopnode.shop.webhooks.idempotency import RequestFingerprint, compute_fingerprint
 
 
@@ -33,3 +34,10 @@ def identify_checkout(
     # The token depends on the whole request, so that a copied or logged key alone opens no order.
     digest = hmac.digest(secret.encode(), b"access token " + request, "sha256")
     return urlsafe_b64encode(digest[:ACCESS_TOKEN_BYTES]).decode(), compute_fingerprint(secret, "checkout", request)
+
+
+def identify_event(access_token: str, body: OrderEventRequest, key: str | None) -> RequestFingerprint | None:
+    """Return an order event's fingerprint if it has a key, which need be unique only within its checkout."""
+    if key is None:
+        return None
+    return compute_fingerprint(f"events {access_token}", key, msgspec.json.encode(body, order="sorted"))

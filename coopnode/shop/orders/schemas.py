@@ -227,6 +227,43 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     taxes: tuple[TaxSchema, ...] = ()
 
 
+EVENT_DATA_EXAMPLES: dict[str, dict[str, Any]] = {
+    "place_order": {"quote": "<quote.id>", "shipping_method": 0, "total_minor": 950},
+    "cancel": {"lines": [[0, 1]], "reason": "Too many"},
+    "accept_amendment": {"amendment": "<pending_amendment.id>"},
+    "reject_amendment": {"amendment": "<pending_amendment.id>"},
+    "receive": {"shipment": 1},
+    "request_return": {"lines": [[0, "0.35"]], "reason": "Damaged"},
+    "withdraw": {"lines": [[0, 1]]},
+    "dispute": {"text": "The parcel was empty."},
+    "close_dispute": {},
+    "report_payment": {"amount_minor": 950},
+    "request_payment_link": {},
+    "comment": {"text": "Please ring twice."},
+}
+"""By action, for the OpenAPI document and for error messages."""
+_EVENT_DATA_PROPERTIES = {
+    "lines": {
+        "type": "array",
+        "items": {"type": "array", "items": {"type": ["integer", "string"]}, "minItems": 2, "maxItems": 2},
+        "description": 'Pairs of `line` and quantity, such as [[0, 2], [1, "0.35"]]. Only request_return needs it.',
+    },
+    "quote": {"type": "string", "description": "`id` of the order's `quote`."},
+    "shipping_method": {"type": "integer", "description": "Index into the quote's shipping methods."},
+    "total_minor": {"type": "integer", "description": "The total with that shipping method."},
+    "amendment": {"type": "string", "description": "`id` of the order's `pending_amendment`."},
+    "shipment": {"type": "integer", "description": "`number` of a shipment."},
+    "amount_minor": {"type": "integer", "description": "Default: what is outstanding."},
+    "reason": {"type": "string"},
+    "text": {"type": "string"},
+}
+_EventData = Annotated[
+    dict[str, Any],
+    describe_field("The event's fields, as defined in protocol/spec/orders.md. The operation has examples."),
+    Meta(extra_json_schema={"properties": _EVENT_DATA_PROPERTIES}),
+]
+
+
 class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
     """An order event submitted by the buyer."""
 
@@ -245,6 +282,4 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
         "request_payment_link",
         "comment",
     ]
-    data: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
-        field(default_factory=dict)
-    )
+    data: _EventData = field(default_factory=dict)

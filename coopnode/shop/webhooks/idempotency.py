@@ -1,4 +1,4 @@
-"""Idempotency keys for the admin API and the checkout (draft-ietf-httpapi-idempotency-key-header).
+"""Idempotency keys for the admin API and the buyer's API (draft-ietf-httpapi-idempotency-key-header).
 
 A key is stored in the transaction of its request. It therefore exists exactly if the request took effect, and a
 concurrent repetition waits for the first one.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -96,6 +97,28 @@ async def test_idempotency_key_orders_once_and_opens_no_other_order(shop: Runnin
     assert (await shop.perform(rpc(ListOrders)))["total"] == 1
     await shop.node.write(lambda tx: idempotency.purge_expired(tx, 2**60))
     assert (await send("Eve"))["access_token"] != token
+
+
+async def test_retried_cancellation_is_applied_once(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 4, max_total={"minor": 640, "currency": "EUR"})
+    (order,) = (await post_json(shop, "checkout", body | {"access_token": ORDER_TOKEN}))["orders"]
+    path = f"/api/v1/orders/{ORDER_TOKEN}"
+    event = {"order": order["id"], "action": "cancel"}
+
+    async def cancel(lines: Any, key: str = "checkout") -> Any:
+        request = event | {"data": {"lines": lines}}
+        return (await shop.request("POST", path, json=request, headers={"Idempotency-Key": key})).json()
+
+    assert '{"lines": [[0, 1]]' in (await cancel([{"line": 0}]))["detail"]
+    responses = [*await asyncio.gather(cancel([[0, 1]]), cancel([[0, 1]])), await cancel([[0, 1]])]
+    assert {response["orders"][0]["total"]["minor"] for response in responses} == {480}
+    assert (await cancel([[0, 2]]))["status"] == 422
+    assert (await cancel([[0, 1]], "another"))["orders"][0]["total"]["minor"] == 320
+
+    page = (await shop.request("GET", f"/order/{ORDER_TOKEN}")).text
+    form = event | {"quantity0": "1", "page_id": re.findall(r'name="page_id" value="(\w+)"', page)[0]}
+    await asyncio.gather(*(shop.request("POST", f"/order/{ORDER_TOKEN}", data=form) for _ in range(2)))
+    assert (await shop.json(path))["orders"][0]["total"]["minor"] == 160
 
 
 async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:
