@@ -70,6 +70,8 @@ RUN_SHORT = Message("Some items of this order have run short. The shop will tell
 CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.").id
 ERASURE_REQUEST = Message("Please delete my name and address as soon as the law allows.").id
 """Not one of `AUTOMATIC_MESSAGES`: the buyer sends it, so no node generates it again after a restore."""
+WEIGHED_AS_ORDERED = Message("The final weight is as ordered.").id
+"""Likewise: a person sends it."""
 HOLD_MESSAGES = frozenset({NOT_RESERVED, CREDIT_HOLD, CHECKING_AREA, MISSING_TAX})
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_APPROVED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
@@ -82,4 +84,4 @@ AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in 
 
 def translate_text(text: str) -> str:
     """Translate an automatic text, and return any other as it is."""
-    return _(text) if text in AUTOMATIC_MESSAGES or text == ERASURE_REQUEST else text
+    return _(text) if text in AUTOMATIC_MESSAGES or text in (ERASURE_REQUEST, WEIGHED_AS_ORDERED) else text

@@ -53,7 +53,7 @@ from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.offer_forms import parse_delivery_date
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import MINIMUM_QUANTITY, PICKUP_METHOD_NAME, QUANTITY_STEP
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
     CorrectCustomer,
@@ -239,6 +239,13 @@ def _check_quote(mailbox: MessageBox, order: OrderState, request: CreateOrder) -
     if (quote := order.quote) is None:
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     for sku, reason in quote.get("unavailable", ()):
+        line = next((line for line in quote["lines"] if line["sku"] == sku), None)
+        if line and reason in (MINIMUM_QUANTITY, QUANTITY_STEP):
+            raise InvalidInputError(
+                "'{title}' is not sold in this quantity. Enter {number} instead.",
+                title=line["title"],
+                number=decode_decimal(line["quantity"]),
+            )
         raise InvalidInputError("{name}: {reason}", name=sku, reason=descriptions.get_unavailable_label(reason))
     if (key := (order.request or {}).get("discount_key")) and "discount_code" not in quote:
         terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)

@@ -14,6 +14,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
+from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
@@ -136,6 +137,29 @@ def test_final_weight_does_not_cost_free_shipping(shop: OrderEnvironment) -> Non
     order = shop.buy(("CHEESE", "4.1"))
     view = amend(shop, order, ("CHEESE", 4))
     assert (view["total"]["minor"], view["pending_amendment"], view["warnings"]) == (9_960, None, [])
+
+
+def test_sellers_reduction_costs_neither_free_shipping_nor_a_quantity_price(shop: OrderEnvironment) -> None:
+    order = shop.buy(("CHEESE", 3), ("TILE", 10))
+    view = amend(shop, order, ("CHEESE", 2), ("TILE", 8))
+    assert (view["total"]["minor"], view["pending_amendment"]) == (7_380, None)
+    order = shop.buy(("BIG", 1))
+    amend(shop, order, ("BIG", 0), ("PAN", 1))
+    assert answer(shop, order)["total"]["minor"] == 1_190
+
+
+@pytest.mark.parametrize("weights", [["0.5"], ["0.7"], ["0.52", "0.5"]])
+def test_any_entered_weight_lets_the_order_ship_in_bulk(shop: OrderEnvironment, weights: list[str]) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"))
+
+    def hand_over() -> Any:
+        return shop.post.execute("anna", rpc(UpdateOrders), orders=[order], action="deliver")["skipped"]
+
+    assert "enter the weights" in str(hand_over())
+    for weight in weights:
+        if amend(shop, order, ("CHEESE", weight))["pending_amendment"]:
+            answer(shop, order)
+    assert not hand_over()
 
 
 def test_substitute_holds_stock_until_the_buyer_answers(shop: OrderEnvironment) -> None:

@@ -23,7 +23,7 @@ from coopnode.node.inventory.lookup import resolve_sku
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
 from coopnode.protocol.decimals import encode_decimal
-from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
@@ -130,7 +130,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         }
 
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
-        """Add the event named by `action` to an order."""
+        """Add the event named by `action` to an order. With `handed_over`, its shipments are then delivered."""
         order = request.match_info["order"]
         view = await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))
         try:
@@ -140,6 +140,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
             )
             await admin.execute(request, replace(action, shipping_address=read_shipping_address(form)))
+            for shipment in view.shipments if "handed_over" in form else ():
+                if shipment.status != ShipmentStatus.DELIVERED.value and not shipment.received:
+                    data = {"shipment": shipment.number, "status": ShipmentStatus.DELIVERED.value}
+                    update = rpc_schemas.SubmitOrderAction(order, OrderEventKind.SHIPMENT, data, view.side)
+                    await admin.execute(request, update)
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")

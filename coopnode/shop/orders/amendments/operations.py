@@ -15,18 +15,18 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingDetails
-from coopnode.protocol.decimals import Quantity, decode_decimal, round_half_up
+from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal, round_half_up
 from coopnode.protocol.orders import amendments, reducer, transitions
-from coopnode.protocol.orders.bodies import EventBody, QuotedShipping
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import automatic_texts, reservations, seller_automation, sending
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders import reservations, seller_automation, sending
-from coopnode.shop.orders.amendments import drafts, repricing, views
+from coopnode.shop.orders.amendments import drafts, repricing, views, weights
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.offers import check_quantity
@@ -79,10 +79,29 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
             method: QuotedShipping = {**(draft.shipping_method or {}), "fee_minor": changes.shipping_fee_minor}
             draft = drafts.set_shipping_fee(draft, method)
         body = drafts.build_event(order, _add_discount(draft, changes), changes.reason.strip())
+        body = body or _confirm_weights(order, changes)
         if body is None:
             raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
         reducer.validate_event(order, OrderSide.SELLER, body)
     return body
+
+
+def _confirm_weights(order: OrderState, changes: OrderChanges) -> EventBody | None:
+    """Return the amendment that records final weights which equal the ordered ones, or None if there are none."""
+    entered = dict(changes.quantities)
+    confirmed: list[LineChange] = [
+        {"line": number, "quantity": encode_decimal(order.lines[number].supplied)}
+        for number in weights.list_unweighed_lines(order)
+        if order.lines[number].quoted["sku"] in entered
+    ]
+    if not confirmed or order.pending_amendment:
+        return None
+    return {
+        "event": OrderEventKind.AMEND.value,
+        "total_minor": order.total.total_minor,
+        "changes": confirmed,
+        "reason": changes.reason.strip() or automatic_texts.WEIGHED_AS_ORDERED,
+    }
 
 
 def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> OrderState:

@@ -129,8 +129,25 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
         draft = _extend_percentage(code, order, _keep_discount_amounts(order, draft))
         if code and code.amount_minor and any(quantity > before.get(sku, 0) for sku, quantity in quantities.items()):
             draft = _restore_amount(code, draft)
-    # The buyer cannot choose the final weight, so it never costs them a quantity price or free shipping.
-    return _reprice(mailbox, draft, before, get_quantities(draft), can_raise=not is_reweighed) if reprice else draft
+    if not reprice:
+        return draft
+    # The buyer chooses neither a final weight nor a reduction, so these never cost a quantity price or free shipping.
+    increases = {
+        sku: quantity
+        for sku, quantity in quantities.items()
+        if quantity > before.get(sku, 0)
+        and not (sku in numbers and _is_within_tolerance(order, numbers[sku], quantity))
+    }
+    can_raise_fee = bool(increases) and _costs_more_to_ship(mailbox, order, increases)
+    return _reprice(mailbox, draft, before, get_quantities(draft), can_raise=False, can_raise_fee=can_raise_fee)
+
+
+def _costs_more_to_ship(mailbox: MessageBox, order: OrderState, increases: Quantities) -> bool:
+    """Return whether higher quantities would raise the shipping rate even if the seller had taken nothing out."""
+    counted = sum_by_sku([*get_quantities(order).items(), *_find_removed_goods(order).by_seller.items()])
+    increased = counted | {sku: max(quantity, counted.get(sku, 0)) for sku, quantity in increases.items()}
+    old, new = (_find_method(order, _quote(mailbox, order, quantities)) for quantities in (counted, increased))
+    return old is not None and new is not None and new["fee_minor"] > old["fee_minor"]
 
 
 def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventBody | None:
@@ -418,7 +435,13 @@ def _keep_discount_amounts(order: OrderState, draft: OrderState) -> OrderState:
 
 
 def _reprice(
-    mailbox: MessageBox, draft: OrderState, before: Quantities, after: Quantities, *, can_raise: bool
+    mailbox: MessageBox,
+    draft: OrderState,
+    before: Quantities,
+    after: Quantities,
+    *,
+    can_raise: bool,
+    can_raise_fee: bool = False,
 ) -> OrderState:
     """Return the draft with the prices and the shipping fee that differ between two sets of quantities."""
     old_quote, new_quote = (_quote(mailbox, draft, quantities) for quantities in (before, after))
@@ -450,7 +473,7 @@ def _reprice(
         return draft
     repriced = drafts.set_shipping_fee(draft, new_method)
     # A fee that the seller has waived does not come back just because the rate falls.
-    may_rise = can_raise and new_method["fee_minor"] > old_method["fee_minor"]
+    may_rise = (can_raise or can_raise_fee) and new_method["fee_minor"] > old_method["fee_minor"]
     return repriced if may_rise or repriced.total.total_minor <= draft.total.total_minor else draft
 
 

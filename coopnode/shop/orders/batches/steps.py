@@ -19,6 +19,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, descriptions, handlers, operations, seller_automation, sending
+from coopnode.shop.orders.amendments.weights import list_unweighed_lines
 from coopnode.shop.orders.batches.lists import iter_demand, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
@@ -125,17 +126,10 @@ def _fulfill(sale: BulkSale, status: ShipmentStatus) -> None:
         raise InvalidInputError("It has nothing to ship. Status: {label}.", label=_get_label(sale.order))
     if any("fulfillment" in line for line in goods):
         raise InvalidInputError("It has a digital product or a service. Open the order to deliver it.")
-    if _lacks_weights(sale.order):
+    if list_unweighed_lines(sale.order):
         raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
     operations.require_payment(sale.order)
     sale.send(OrderEventKind.SHIPMENT, status=status.value)
-
-
-def _lacks_weights(order: OrderState) -> bool:
-    return any(
-        line.unfulfilled and "weight_tolerance_bp" in line.quoted and line.accepted == line.ordered
-        for line in order.lines
-    )
 
 
 def _confirm_payment(sale: BulkSale) -> None:
