@@ -11,6 +11,8 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import CreateOrder, GetOrder
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.browser.login import log_in_seller
 from tests.browser.page_checks import PHONE, check_page
 from tests.shop.orders.amending import stock_shop
@@ -76,6 +78,33 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         await page.get_by_role("button", name="Issue missing documents").click()
         await page.locator("#documents summary").click()
         await expect(page.get_by_role("rowheader", name="INV-27-00004")).to_be_visible()
+    market.net.close()
+
+
+async def test_weighed_pickup_is_handed_over_and_paid(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    stock_shop(market)
+    market.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": "pickup"})
+    async with serve_member(market.net) as shop:
+        await page.set_viewport_size(PHONE)
+        await log_in_seller(page, shop)
+        await page.goto(f"{shop.url}/admin/stock?q=cheese")
+        await page.locator("input[type=checkbox][name=sku]").check()
+        await page.get_by_role("button", name="Bill by final weight").click()
+        await check_page(page, "bulk-final-weight")
+        await page.get_by_role("button", name="Apply to 1 product").click()
+
+        order = await shop.perform(rpc(CreateOrder), items=[{"sku": "CHEESE", "quantity": "0.5"}])
+        await page.goto(f"{shop.url}/admin/orders/{order['id']}/edit")
+        await page.get_by_role("button", name="Preview change").click()
+        await expect(page.get_by_text("The final weight is as ordered.")).to_be_visible()
+        await page.get_by_role("button", name="Apply change").click()
+        await page.get_by_role("button", name="Ready for pickup").click()
+        await check_page(page, "order-ready-unpaid")
+        await page.get_by_role("button", name="Handed over and paid").click()
+        await expect(page.get_by_role("button", name="Handed over and paid")).to_be_hidden()
+        order = await shop.perform(rpc(GetOrder), order=order["id"])
+        assert (order["paid"]["minor"], order["shipments"][0]["status"]) == (1_245, "delivered")
     market.net.close()
 
 

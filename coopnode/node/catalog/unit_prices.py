@@ -94,6 +94,12 @@ def get_quantity_step(listing: ListingDetails) -> Quantity:
     return Decimal("0.001") if is_loose else 1
 
 
+def is_weighed_out(listing: ListingDetails) -> bool:
+    """Return whether buyers order fractions of a weight, which the seller can hardly hit exactly."""
+    amount = get_listing_amount(listing) if get_measure_unit(listing) else None
+    return amount is not None and amount[0] is BaseUnit.KILOGRAM and get_quantity_step(listing) % 1 != 0
+
+
 def format_listing_price(listing: ListingRecord) -> PriceView | None:
     """Return the price of a listing record in the form of `ListingPriceSchema`, or None if it has none."""
     if "price_minor" not in listing:

@@ -1,4 +1,4 @@
-"""Bulk actions on the member's products: publish, unpublish, delete, and set the stock, price or category."""
+"""Bulk actions on products: publish, unpublish, delete, and set the stock, price, category or tolerance."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.unit_prices import is_weighed_out
 from coopnode.node.inventory import fields, operations
 from coopnode.node.inventory import rpc_schemas as schemas
+from coopnode.node.inventory.detail_fields import parse_tolerance
 from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.inventory.stock_input import parse_stock_change
 from coopnode.node.state import own_records
@@ -86,6 +88,9 @@ def _prepare_action(
         case "set_category":
             category = fields.parse_category_path(value) if value else []
             return lambda item: operations.queue_listing(tx, item.sku, _set_category(item.record, category))
+        case "set_tolerance":
+            tolerance_bp = parse_tolerance(value) if value else None
+            return lambda item: operations.queue_listing(tx, item.sku, _set_tolerance(item.record, tolerance_bp))
         case "delete":
             return lambda _item: None
 
@@ -134,6 +139,16 @@ def _set_category(listing: ListingRecord, category: list[str]) -> ListingRecord:
     others = listing.copy()
     others.pop("category", None)
     return others | {"category": category} if category else others
+
+
+def _set_tolerance(listing: ListingRecord, tolerance_bp: int | None) -> ListingRecord:
+    others = listing.copy()
+    had_tolerance = others.pop("weight_tolerance_bp", None) is not None
+    if tolerance_bp is None:
+        return others
+    if not (had_tolerance or is_weighed_out(listing)):
+        raise InvalidInputError("It is not sold by weight. Open the product to check its unit.")
+    return others | {"weight_tolerance_bp": tolerance_bp}
 
 
 OPERATIONS = (mutation(schemas.UpdateProducts, update_products),)

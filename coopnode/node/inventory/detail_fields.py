@@ -105,7 +105,8 @@ def _format_step(step: int | str, _currency: str) -> str:
     return f"{text}0" if len(text.partition(".")[2]) == 3 else text  # "1.234" could be read as 1234
 
 
-def _parse_tolerance(text: str, _currency: str, decimal: str | None) -> int:
+def parse_tolerance(text: str, _currency: str = "", decimal: str | None = None) -> int:
+    """Parse a final weight tolerance in percent into basis points. Raises ParseError."""
     share_bp = money.parse_number(text.replace("%", ""), decimal=decimal).scaleb(2)
     if share_bp != int(share_bp) or share_bp > 10_000:
         raise ParseError("'{text}' is not a valid tolerance: expected 0 to 100 percent", text=text[:40])
@@ -134,7 +135,7 @@ DETAIL_FIELDS = {
     "base_quantity": DetailField("base_quantity", _parse_count),
     "quantity_step": DetailField("quantity_step", _parse_step, _format_step),
     "weight_tolerance_percent": DetailField(
-        "weight_tolerance_bp", _parse_tolerance, lambda share_bp, _currency: money.format_tax_rate(share_bp)
+        "weight_tolerance_bp", parse_tolerance, lambda share_bp, _currency: money.format_tax_rate(share_bp)
     ),
     "deposit": DetailField(
         "deposit_minor",

@@ -342,9 +342,11 @@ class UpdateProducts(RpcRequest[ProductsUpdated], tag="stock.update"):
 
     permission = Permission.PRODUCTS_WRITE
     skus: list[str]
-    action: Literal["publish", "unpublish", "delete", "set_stock", "set_price", "adjust_price", "set_category"]
+    action: Literal[
+        "publish", "unpublish", "delete", "set_stock", "set_price", "adjust_price", "set_category", "set_tolerance"
+    ]
     value: str = ""
-    """The quantity, price, change in percent (such as -10) or category path, as a user would type it."""
+    """The quantity, price, change in percent (such as -10), category path or weight tolerance, as a user types it."""
 
     def list_permissions(self) -> list[Permission]:
         """Setting the stock needs no right to change products."""

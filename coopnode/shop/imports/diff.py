@@ -99,7 +99,14 @@ class _Finding(Enum):
     TIERS_REMOVED = Message("Quantity discounts would be removed, because the price has a new basis.")
     STOCK_JUMP = Message("A stock quantity would become unusually large.")
     SOLD_AGAIN = Message("Stock would rise while orders are open. Subtract their goods, or they are sold twice.")
+    FINAL_WEIGHT = Message(
+        "New products sold by weight are billed at the weight that you enter, up to a tenth more than was ordered. "
+        "You can change that in the product list."
+    )
     SOLD_OUT = Message("Nearly all products would be sold out.")
+
+
+_ROUTINE_FINDINGS = (_Finding.SOLD_AGAIN, _Finding.FINAL_WEIGHT)
 
 
 class ImportDiff:
@@ -192,6 +199,11 @@ class ImportDiff:
             self._products.get(sku) != 0 or sku in self._examples["new"] or to_level(value) >= MAX_PLAUSIBLE_STOCK_MILLI
         )
 
+    def add_assumed_tolerance(self, sku: bytes) -> None:
+        """Record that a new product is billed by final weight although the file does not say so."""
+        if self._count_finding(_Finding.FINAL_WEIGHT):
+            self._first_findings[_Finding.FINAL_WEIGHT] = Message("{detail}", detail=sku.decode())
+
     def add_similar_sku(self, sku: bytes) -> None:
         """Record that the file has another spelling of a product's SKU."""
         self._require_decision(_Finding.SIMILAR_SKU, sku)
@@ -222,7 +234,7 @@ class ImportDiff:
             missing=self._counts["missing"],
             unknown_skus=self.unknown_skus,
             differences=list(self.iter_examples()),
-            routine_warning_count=min(1, self._findings[_Finding.SOLD_AGAIN]),
+            routine_warning_count=sum(self._findings[finding] > 0 for finding in _ROUTINE_FINDINGS),
         )
 
     # Plausibility

@@ -102,7 +102,8 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     A file, because this takes long and must not hold the database's write lock.
     """
     ignored = set(reimport_protection.find_unchanged_records(tx, context, request.format_name))
-    planner = ImportPlanner(tx, context, is_complete=request.is_complete, ignored=ignored)
+    is_file = bool(request.format_name)  # A feed keeps its source's terms, since its seller sees no preview.
+    planner = ImportPlanner(tx, context, is_complete=request.is_complete, ignored=ignored, assumes_tolerance=is_file)
     plan_id = context.env.random_bytes(8).hex()
     batch_count = 0
     record_count = 0

@@ -17,6 +17,7 @@ from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.node.catalog.models import SearchLocation
+from coopnode.node.catalog.unit_prices import is_weighed_out
 from coopnode.node.inventory.hooks import find_stock_source
 from coopnode.node.inventory.price_schedules import add_net_default, find_next_change_ms
 from coopnode.node.inventory.product_states import ProductChange, ProductState, Visibility, load_products
@@ -37,6 +38,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.shop.imports import patches
 from coopnode.shop.imports.diff import ImportDiff, RecordDiff, decode_stock
+from coopnode.shop.imports.models import ALL_FIELDS, ASSUMED_TOLERANCE_BP
 from coopnode.shop.imports.patch_merging import apply_patch
 from coopnode.shop.imports.rpc_schemas import ImportPreview
 from coopnode.shop.imports.sku_index import CompactIndex, normalize_sku, seek_similar_skus
@@ -99,8 +101,13 @@ class ImportPlanner:
         *,
         is_complete: bool = False,
         ignored: Container[tuple[str, bytes]] = (),
+        assumes_tolerance: bool = False,
     ) -> None:
-        """With *is_complete*, products that the draft lacks are withdrawn. *ignored* records stay as they are."""
+        """With *is_complete*, products that the draft lacks are withdrawn. *ignored* records stay as they are.
+
+        With *assumes_tolerance*, new products that are weighed out are billed by final weight, and a warning says so.
+        """
+        self._assumes_tolerance = assumes_tolerance
         self._tx = tx
         self._context = context
         self._is_complete = is_complete
@@ -219,11 +226,23 @@ class ImportPlanner:
             if self._has_net_prices and (state or patch.has_title):
                 fields = add_net_default(unpack(patch.fields), state.listing if state else None)
                 patch.fields = encode(fields) if state else encode_record(LISTING, key, fields)
+            if self._assumes_tolerance and state is None and patch.has_title:
+                self._add_tolerance(key, patch)
             return apply_patch(key, state, patch, self._now_ms, self._get_zone)
         except ProtocolError as error:
             raise InvalidInputError(
                 "Product '{sku}' would become invalid: {detail}.", sku=key.decode(), detail=error.detail
             ) from error
+
+    def _add_tolerance(self, key: bytes, patch: patches.ListingPatch) -> None:
+        """Give a new product that is weighed out the usual tolerance, unless its row states one or that it has none."""
+        is_stated = patch.complete_fields == ALL_FIELDS or "weight_tolerance_bp" in patch.complete_fields
+        if is_stated or b"unit" not in patch.fields:  # faster than decoding
+            return
+        listing = unpack(patch.fields)
+        if "weight_tolerance_bp" not in listing and is_weighed_out(listing):
+            patch.fields = encode_record(LISTING, key, listing | {"weight_tolerance_bp": ASSUMED_TOLERANCE_BP})
+            self._diff.add_assumed_tolerance(key)
 
     def _record_product(self, key: bytes, before: ProductState | None, after: ProductState | None) -> bool:
         """Count a product, and return whether it must be written."""

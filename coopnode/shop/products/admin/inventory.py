@@ -139,7 +139,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(INVENTORY_PATH, list_inventory, ListInventory)
     yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, SetStock)
     yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, UpdateProducts([], "set_stock"))
-    for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
+    for name in ("publish", "unpublish", "delete", "set_price", "set_category", "set_tolerance"):
         yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
     yield from _create_export_routes(admin)
 
