@@ -34,6 +34,7 @@ from coopnode.node.inventory.rpc_schemas import (
 from coopnode.node.server.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
 from coopnode.shop.imports.rpc_schemas import CommitImport, UndoImport
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, IssueInvoice
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
@@ -219,6 +220,20 @@ REJECT_ORDER = _declare(
 CANCEL_ORDER = _declare(
     "cancel_order", "POST /orders/{order}/cancel", [SubmitOrderAction.for_seller("cancel")],
     "Cancel items that are not shipped yet.", AdminOrder, schemas.CancelOrderInput,
+)
+AMEND_ORDER = _declare(
+    "amend_order", "POST /orders/{order}/amendments", [AmendOrder("", OrderChanges())],
+    "Enter final weights, substitutes or a discount. What needs the buyer's consent becomes `pending_amendment`.",
+    AdminOrder, schemas.AmendmentInput,
+)
+WITHDRAW_AMENDMENT = _declare(
+    "withdraw_amendment", "POST /orders/{order}/reject-amendment", [SubmitOrderAction.for_seller("reject_amendment")],
+    "Withdraw a change that waits for the buyer.", AdminOrder, schemas.AmendmentAnswerInput,
+)
+RECORD_CONSENT = _declare(
+    "record_consent", "POST /orders/{order}/accept-amendment", [SubmitOrderAction.for_seller("accept_amendment")],
+    "Record that a guest of your own site has agreed to a change by phone or in person.",
+    AdminOrder, schemas.AmendmentAnswerInput,
 )
 LIST_SHIPMENTS = _declare(
     "list_shipments", "GET /orders/{order}/shipments", [web_operations.ListShipments],

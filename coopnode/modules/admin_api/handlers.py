@@ -51,6 +51,7 @@ from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
 from coopnode.shop.orders.schemas import PostalAddress
@@ -387,6 +388,13 @@ def _to_event_fields(body: schemas.OrderActionInput, *excluded: str) -> Json:
     return fields
 
 
+def _amend_order(call: ApiCall, body: schemas.AmendmentInput) -> AdminOrder:
+    quantities = [(item.sku, decode_decimal(_check_quantity(item.quantity))) for item in body.items]
+    changes = OrderChanges(quantities=quantities, **_to_event_fields(body, "items"))
+    call.execute(AmendOrder(call.order_id, changes, body.expected_version))
+    return get_order(call)
+
+
 def _update_shipment(call: ApiCall, body: schemas.ShipmentUpdateInput) -> AdminOrder:
     for shipment in get_order(call).shipments:
         if str(shipment.number) == call.path["shipment"]:
@@ -489,6 +497,9 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.ACCEPT_ORDER: partial(_submit_event, OrderEventKind.ACCEPT),
     endpoints.REJECT_ORDER: partial(_submit_event, OrderEventKind.REJECT),
     endpoints.CANCEL_ORDER: partial(_submit_event, OrderEventKind.CANCEL),
+    endpoints.AMEND_ORDER: _amend_order,
+    endpoints.WITHDRAW_AMENDMENT: partial(_submit_event, OrderEventKind.REJECT_AMENDMENT),
+    endpoints.RECORD_CONSENT: partial(_submit_event, OrderEventKind.ACCEPT_AMENDMENT),
     endpoints.LIST_SHIPMENTS: lambda call, _: schemas.ShipmentList(shipments=get_order(call).shipments),
     endpoints.CREATE_SHIPMENT: partial(_submit_event, OrderEventKind.SHIPMENT),
     endpoints.UPDATE_SHIPMENT: _update_shipment,

@@ -382,6 +382,32 @@ class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
     restock: Annotated[bool | None, describe_field("Whether the goods go back on sale. Default: true.")] = None
 
 
+class AmendedItemInput(AdminInput, frozen=True, kw_only=True):
+    """A product's new quantity or final weight, including what has shipped. A new SKU adds it, and 0 removes it."""
+
+    sku: Sku
+    quantity: _QuantityInput
+
+
+class AmendmentInput(OrderActionInput, frozen=True, kw_only=True):
+    """Changes to an accepted order. All but `items` and `reason` need customer_prices:write."""
+
+    items: Annotated[tuple[AmendedItemInput, ...], Meta(max_length=1_000)] = ()
+    keep_prices: Annotated[bool, describe_field("Do not evaluate quantity prices and shipping rates again.")] = False
+    shipping_fee_minor: Annotated[Natural | None, describe_field("Gross or net, like the current fee.")] = None
+    discount_minor: Annotated[Natural, describe_field("Including tax.")] = 0
+    discount_bp: Annotated[Natural, describe_field("Instead of `discount_minor`: 1000 is 10 % of the goods.")] = 0
+    discount_sku: Annotated[str, describe_field("Limits the discount to one product.")] = ""
+    remove_discounts: Annotated[bool, describe_field("Withdraw the earlier discounts.")] = False
+    reason: _Text = ""
+
+
+class AmendmentAnswerInput(OrderActionInput, frozen=True, kw_only=True):
+    """The change that waits for the buyer."""
+
+    amendment: Annotated[HexHash, describe_field("`id` of the order's `pending_amendment`.")]
+
+
 class ImageInput(AdminInput, frozen=True, kw_only=True):
     """A photo for a product. It is resized, and its location data is removed."""
 
@@ -429,7 +455,10 @@ class ShipmentUpdateInput(OrderActionInput, frozen=True, kw_only=True):
 
 
 class ShipmentInput(ShipmentUpdateInput, frozen=True, kw_only=True):
-    """A new shipment. Its status defaults to `shipped`."""
+    """A new shipment. Its status defaults to `shipped`.
+
+    A lower quantity ships only a part. To bill a final weight, first send it to the order's `amendments`.
+    """
 
     lines: _Lines = None
 
@@ -459,7 +488,7 @@ class AmountInput(OrderActionInput, frozen=True, kw_only=True):
 
 
 class PaymentInput(AmountInput, frozen=True, kw_only=True):
-    """Money that has been transferred."""
+    """Money that has been transferred. A negative amount takes back one that was recorded by mistake."""
 
     currency: Annotated[str | None, describe_field("Default: the order's.")] = None
     method: Annotated[str | None, describe_field("Such as `cash`.")] = None

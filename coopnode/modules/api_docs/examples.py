@@ -8,6 +8,7 @@ MEMBER = "6f5988cc6f373b4a94b9558acd9921ad62eb895d"
 SKU = "rye-flour"
 PRODUCT_ID = "8127364519283746"
 ORDER_ID = "3f9a1c5e7b2d4f608a1c3e5b7d9f0246"
+AMENDMENT_ID = "7c1e9b3a5d2f48608e4a6c0b2d9f1357a1c3e5b7d9f02468ace13579bdf02468"
 ROOM_TOKEN = "token-from-the-link-of-a-room"  # noqa: S105
 
 REQUIRED_PARAMETERS: Json = {
@@ -86,6 +87,9 @@ BODIES: dict[str, Json] = {
     "admin_accept_order": {"text": "Ready on Friday."},
     "admin_reject_order": {"reason": "We are closed this week."},
     "admin_cancel_order": {"lines": _ONE_OF_FIRST_LINE, "reason": "One bag was torn."},
+    "admin_amend_order": {"items": [{"sku": SKU, "quantity": 1}], "reason": "As you asked on the phone."},
+    "admin_withdraw_amendment": {"amendment": AMENDMENT_ID},
+    "admin_record_consent": {"amendment": AMENDMENT_ID},
     "admin_create_shipment": {"carrier": "DHL", "tracking_number": "00340434161094042557"},
     "admin_update_shipment": {"status": "delivered"},
     "admin_receive_return": {"lines": _ONE_OF_FIRST_LINE, "restock": True},
@@ -111,6 +115,7 @@ PLACEHOLDERS = {
     SKU: "a SKU from /api/v1/listings",
     PRODUCT_ID: "a product's ID from /api/v1/products",
     ORDER_ID: "an order's ID",
+    AMENDMENT_ID: "the ID of the order's pending_amendment",
     ROOM_TOKEN: "the access_token from POST /api/v1/rooms",
     REQUIRED_PARAMETERS["access_token"]: "the access_token from POST /api/v1/checkout",
     REQUIRED_PARAMETERS["id"]: "a proposal's ID from /api/v1/proposals",

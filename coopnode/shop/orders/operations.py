@@ -446,6 +446,8 @@ def send_order_event(
         index = buyer_automation.choose_shipping_method(mailbox.tx, thread_id, order, fields)
         fields = {**fields, "shipping_method": index}
     _validate_event(order, side, kind, fields)
+    if kind is OrderEventKind.SHIPMENT and "shipment" not in fields:
+        _check_unshipped(order, dict(fields.get("lines", ())))
     _check_payment_id(order, fields)
     fields = _resolve_dates(mailbox.context, order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS:
@@ -503,6 +505,20 @@ def _check_new_shipment(mailbox: MessageBox, order: OrderState, fields: Mapping[
         raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
     if fields.get("status") == events.ShipmentStatus.READY:
         repricing.check_pickup_tax(mailbox, order)
+
+
+def _check_unshipped(order: OrderState, quantities: Mapping[int, int | str]) -> None:
+    """Raise InvalidInputError, which names the remedy, if a shipment has more of a line than is left."""
+    for number, line in enumerate(order.lines):
+        if 0 < line.unfulfilled < decode_decimal(quantities.get(number, 0)):
+            raise InvalidInputError(
+                "Only {number} of '{title}' are left to ship. For a final weight or a higher quantity, first change "
+                "the order with `coopnode order amend` or the API's `{path}`.",
+                number=line.unfulfilled,
+                title=line.quoted["title"],
+                path="POST /orders/{order}/amendments",
+                code=RejectionReason.LIMIT_EXCEEDED.value,
+            )
 
 
 def _route_collected_money(

@@ -34,6 +34,9 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     currency: str
     lines: list[rpc_schemas.OrderLineView]
     discounts: list[order_schemas.OrderDiscountSchema]
+    pending_amendment: Annotated[
+        order_schemas.AmendmentSchema | None, describe_field("Your change that waits for the buyer's consent.")
+    ]
     shipping_method: ShippingOptionSchema | None
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
     note: Annotated[str, describe_field("What the buyer wrote when ordering.")]

@@ -54,6 +54,9 @@ SCRIPT: list[tuple[str, Any, str]] = [
     ("POST /order-actions", {"action": "confirm-payment", "sku": "none"}, "accountant"),
     ("POST /shortages", {"sku": "flour", "available": 1_000, "status": "accepted"}, "fulfillment"),
     ("POST /orders/{order}/cancel", {"lines": [{"line": 1, "quantity": 1}]}, "fulfillment"),
+    ("POST /orders/{order}/amendments", {"items": [{"sku": "flour", "quantity": 4}]}, "fulfillment"),
+    ("POST /orders/{order}/accept-amendment", {}, "fulfillment"),
+    ("POST /orders/{order}/reject-amendment", {}, "fulfillment"),
     ("POST /orders/{order}/shipments", {}, "fulfillment"),
     ("PATCH /orders/{order}/shipments/{shipment}", {"status": "delivered"}, "fulfillment"),
     ("GET /orders/{order}/shipments", None, "fulfillment accountant"),
@@ -95,6 +98,8 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
                     shipment=1,
                     number=f"INV-27-{count:05}",
                 )
+                if route.endswith("-amendment"):
+                    body = {"amendment": (await shop.json(f"GET /orders/{order}"))["pending_amendment"]["id"]}
                 for stranger in strangers if role is Role.OWNER else ():
                     denied = await shop.call(route, body, token=stranger)
                     assert (denied.status, denied.headers["WWW-Authenticate"]) == (401, "Bearer"), route
@@ -106,6 +111,8 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
                     response = await shop.call(route, body)  # fails if the denied request had an effect
                 if "card-refunds" in route:
                     assert response.json()["detail"] == "This order has no card payment left to refund."
+                elif "accept-amendment" in route:
+                    assert response.json()["detail"].startswith("Only this customer can accept the change.")
                 else:
                     assert response.status == 200, (role, route, response.text)
                 assert response.headers["Cache-Control"] == "no-store"

@@ -311,3 +311,28 @@ async def test_bulk_credit_corrects_every_invoice(market: OrderEnvironment) -> N
         await shop.json(f"POST /orders/{order}/cancel", {"lines": [{"line": 0, "quantity": 2}]})
         await shop.json("POST /order-actions", {"action": "credit", "orders": [order]})
         assert len((await shop.json(f"GET /orders/{order}"))["credit_notes"]) == 2
+
+
+async def test_final_weight_of_imported_goods(market: OrderEnvironment) -> None:
+    content = "sku,title,price,unit,tax_percent\ncheddar,Cheddar,18.50,kg,7\nbag,Oats 1 kg,2.00,kg,7\n"
+    async with serve_shop(market) as shop:
+        (warning,) = (await shop.json("POST /imports", {"content": content}))["warnings"]
+        assert "up to a tenth more" in warning
+        assert "Products affected: 1, such as cheddar" in warning
+        await shop.json("PATCH /products/cheddar", {"quantity_step": "0.25"})
+        await shop.json("PUT /stock/cheddar", {"quantity": 9})
+        order = (await shop.json("POST /orders", {"items": [{"sku": "cheddar", "quantity": "1.502"}]}))["id"]
+        refused = await shop.call(f"POST /orders/{order}/shipments", {"lines": [{"line": 0, "quantity": "1.56"}]})
+        assert "/orders/{order}/amendments" in refused.json()["detail"]
+        changes = {"items": [{"sku": "cheddar", "quantity": "1.56"}], "discount_minor": 86}
+        assert (await shop.json(f"POST /orders/{order}/amendments", changes))["total"]["minor"] == 2_800
+        assert (await shop.json(f"POST /orders/{order}/shipments", {}))["status"] == "shipped"
+
+        await shop.server.node.execute(UpdateProducts(["cheddar"], "set_tolerance", ""))
+        await shop.json("POST /imports", {"content": content, "confirm": True})
+        assert "weight_tolerance_bp" not in (await shop.json("GET /products/cheddar"))["listing"]
+        refused = await shop.call("POST /orders", {"items": [{"sku": "cheddar", "quantity": "0.372"}]})
+        assert "Enter 0.5 instead" in refused.json()["detail"]
+        result = await shop.server.node.execute(UpdateProducts(["cheddar", "bag"], "set_tolerance", "15"))
+        assert result.updated_skus == ["cheddar"]
+        assert (await shop.json("GET /products/cheddar"))["listing"]["weight_tolerance_bp"] == 1_500

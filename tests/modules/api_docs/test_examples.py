@@ -105,10 +105,13 @@ async def test_admin_examples(market: OrderEnvironment, requests: dict[str, Exam
         "admin_report_shortage": 1,
         "admin_delete_product": 2,
     }
-    names = [endpoint.name for endpoint in ADMIN_ENDPOINTS if endpoint.name != "admin_refund_card"]
+    # These need a card payment and a guest.
+    names = [item.name for item in ADMIN_ENDPOINTS if item.name not in ("admin_refund_card", "admin_record_consent")]
     async with serve_shop(market) as api:
         for name in sorted(names, key=lambda name: positions.get(name, 0)):
             values = {examples.ORDER_ID: unwanted if name == "admin_reject_order" else order}
+            if name == "admin_withdraw_amendment":
+                values[examples.AMENDMENT_ID] = (await api.json(f"GET /orders/{order}"))["pending_amendment"]["id"]
             await send(requests[name].substitute(values), api.server, tmp_path, api.token)
 
 
