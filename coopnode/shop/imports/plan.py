@@ -226,7 +226,7 @@ class ImportPlanner:
             if self._has_net_prices and (state or patch.has_title):
                 fields = add_net_default(unpack(patch.fields), state.listing if state else None)
                 patch.fields = encode(fields) if state else encode_record(LISTING, key, fields)
-            if self._assumes_tolerance and state is None and patch.has_title:
+            if self._assumes_tolerance and state is None and patch.has_title and b"unit" in patch.fields:
                 self._add_tolerance(key, patch)
             return apply_patch(key, state, patch, self._now_ms, self._get_zone)
         except ProtocolError as error:
@@ -236,8 +236,7 @@ class ImportPlanner:
 
     def _add_tolerance(self, key: bytes, patch: patches.ListingPatch) -> None:
         """Give a new product that is weighed out the usual tolerance, unless its row states one or that it has none."""
-        is_stated = patch.complete_fields == ALL_FIELDS or "weight_tolerance_bp" in patch.complete_fields
-        if is_stated or b"unit" not in patch.fields:  # faster than decoding
+        if patch.complete_fields == ALL_FIELDS or "weight_tolerance_bp" in patch.complete_fields:
             return
         listing = unpack(patch.fields)
         if "weight_tolerance_bp" not in listing and is_weighed_out(listing):

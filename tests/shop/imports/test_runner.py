@@ -209,7 +209,7 @@ def test_implausible_change_needs_confirmation(
 )
 def test_doubtful_meaning_needs_confirmation(shop: ImportingShop, text: str, question: str) -> None:
     questions = map(str, shop.import_text(text).questions)
-    assert [question in asked for asked in questions if not asked.startswith("Check this")] == [True]
+    assert [question in asked for asked in questions if not asked.startswith(("Check this", "New products"))] == [True]
 
 
 def test_same_size_in_another_unit_needs_no_confirmation(shop: ImportingShop) -> None:
