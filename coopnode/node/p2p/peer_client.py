@@ -294,10 +294,9 @@ class PeerClient:
         except ProtocolError as error:
             raise ForeignListenerError(f"the node could not prove its identity: {error.detail}") from error
         if isinstance(target.listener, AnyListener):
-            is_accepted_former = target.listener is AnyListener.EVER_ON_ROSTER and coop.is_former_member(
-                proof.member_id
-            )
-            if not (is_accepted_former or coop.state.is_member(proof.member_id)):
+            accepts_former = target.listener is AnyListener.EVER_ON_ROSTER
+            is_former = coop.is_former_member(proof.member_id)
+            if not (coop.state.is_member(proof.member_id) or (accepts_former and is_former)):
                 raise ForeignListenerError("the node at this address is not a member of the co-op")
         elif proof.member_id != target.listener:
             raise PeerRequestError("another node answered at this address")

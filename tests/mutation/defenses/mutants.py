@@ -684,7 +684,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "node/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
         ),
         (
-            "            if not coop.state.is_member(proof.member_id):",
+            "            if not (coop.state.is_member(proof.member_id) or (accepts_former and is_former)):",
             "            if False:",
             "node/p2p/test_peer_client.py::test_invitation_is_sent_only_to_a_member",
         ),
