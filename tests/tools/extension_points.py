@@ -103,7 +103,7 @@ def _list_page_values(template: nodes.Template) -> set[str]:
 
 @cache
 def _list_common_values() -> set[str]:
-    literals = re.findall(r"common(?:: Json)? = \{\n(.*?)\n *\}", _read_sources()["shop/site/rendering.py"], re.S)
+    literals = re.findall(r"common(?:: [^=\n]*)? = \{\n(.*?)\n *\}", _read_sources()["shop/site/rendering.py"], re.S)
     return set(re.findall(r'^ *"(\w+)":', "\n".join(literals), re.M))
 
 

@@ -19,7 +19,7 @@ from coopnode.node.catalog.product_api_schemas import ListingSearchRequest
 from coopnode.node.catalog.schemas import ListingProofRequest
 from coopnode.node.p2p.join import APPLICATIONS_PATH
 from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
-from coopnode.node.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
+from coopnode.node.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, CONTACTS_PATH, LISTINGS_PATH, SEARCH_PATH
 from coopnode.node.server.api import routing
 from coopnode.node.server.api.endpoints import EVENT_STREAM, PATH_PARAMS, list_endpoints
 from coopnode.node.server.app import create_app
@@ -33,6 +33,8 @@ UNDESCRIBED_PATHS = {
     MESSAGES_PATH,
     RELAY_FETCH_PATH,
     BLOCKS_PATH,
+    CONTACTS_PATH,
+    CONTACTS_PATH + "/{member}",
     LISTINGS_PATH,
     SEARCH_PATH,
     BALLOTS_PATH + "/{poll}",
