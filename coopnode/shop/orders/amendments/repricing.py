@@ -176,20 +176,17 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
 
 
 def is_repricing_declined(order: OrderState) -> bool:
-    """Return whether the buyer has refused the prices for the rest, and the seller has not amended or shipped since."""
-    if order.status is not OrderStatus.ACCEPTED:
-        return False
-    is_proposed = False
-    is_declined = False
-    for event in order.history:
-        if event.reason is not None:
-            continue
-        if event.kind in (OrderEventKind.AMEND, OrderEventKind.SHIPMENT):
-            is_proposed = event.body.get("reason") == automatic_texts.REPRICED
-            is_declined = False
-        elif event.kind is OrderEventKind.REJECT_AMENDMENT:
-            is_declined = is_proposed and event.side is OrderSide.BUYER
-    return is_declined
+    """Return whether the buyer has refused the prices for the rest, and the seller has sent nothing since."""
+    latest = takewhile(lambda event: event.side is not OrderSide.SELLER, reversed(order.history))
+    declined_ids = {
+        event.body["amendment"]
+        for event in latest
+        if event.kind is OrderEventKind.REJECT_AMENDMENT and event.reason is None
+    }
+    return order.status is OrderStatus.ACCEPTED and any(
+        event.message.message_id in declined_ids and event.body.get("reason") == automatic_texts.REPRICED
+        for event in order.history
+    )
 
 
 def reprice_after_shortfall(mailbox: MessageBox, before: OrderState, order: OrderState) -> EventBody | None:
