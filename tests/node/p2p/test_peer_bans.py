@@ -366,7 +366,8 @@ async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster)
     await wait_until(has_converged, "for convergence")
     assert [live_node.node.peer_bans.get_active_bans() for live_node in nodes] == [{}, {}, {}]
     assert ["forged" in live_node.get_rejections() for live_node in nodes] == [False] * 3
-    assert all(len(live_node.get_open_connections()) == 2 for live_node in nodes)
+    # A rotation closes the sessions of the old key, and one of three connections is not needed to converge.
+    await wait_until(lambda: all(len(node.get_open_connections()) == 2 for node in nodes), "for the full mesh")
     for live_node in nodes:
         items = live_node.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD))
         epochs = {
