@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-import socket
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
 from pathlib import Path
 
 from coopnode.common import config
@@ -25,6 +23,7 @@ from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.governance import blocks
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
+from tests.support.ports import find_free_port
 
 ENV = Environment()
 
@@ -43,7 +42,7 @@ def create_data_dir(
 
 def create_coop(base: Path, member_count: int, policy: Mapping[str, int | str] | None = None) -> list[Path]:
     """Create a co-op of local founders and return their data directories."""
-    ports = find_free_ports(member_count)
+    ports = [find_free_port() for _ in range(member_count)]
     paths = [base / f"member{index:02d}" for index in range(member_count)]
     keys = {path: create_data_dir(path, path.name, port) for path, port in zip(paths, ports, strict=True)}
     urls = {path: f"http://127.0.0.1:{port}" for path, port in zip(paths, ports, strict=True)}
@@ -83,12 +82,6 @@ def create_charter(
         body, signatures, [data for founder in founders for data in founder.identity_log]
     )
     return hashlib.sha256(body).digest(), bundle
-
-
-def find_free_ports(count: int) -> list[int]:
-    """Return ports that are currently unused."""
-    with ExitStack() as stack:
-        return [int(stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(count)]
 
 
 def store_catalog(

@@ -18,7 +18,7 @@ import aiohttp
 
 from benchmarks.chain import ChainGenerator
 from benchmarks.chain_builder import DAY_MS, ChainBuilder
-from benchmarks.coop_builder import ENV, create_data_dir, find_free_ports, store_catalog
+from benchmarks.coop_builder import ENV, create_data_dir, store_catalog
 from benchmarks.gossip import BUDGET, encode_stock, generate_catalog, measure_usage
 from benchmarks.propagation import NodeProcess
 from benchmarks.results import BenchmarkResult
@@ -37,6 +37,7 @@ from coopnode.protocol.encoding import deflate
 from coopnode.protocol.limits import LAZY_PUSH_DELAY_MS, SHORT_ID_BYTES
 from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.channel import ChannelService
+from tests.support.ports import find_free_port
 
 PRODUCTS = 30
 NEIGHBORS = 6
@@ -210,7 +211,7 @@ def benchmark_large_coop(member_count: int = 1_000, seconds: float = 30) -> Iter
     """Measure the load and the lag of a node at 100 changes a second."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base:
         path = Path(base, "follower")
-        (port,) = find_free_ports(1)
+        port = find_free_port()
         builder, sellers = _create_follower(path, port, member_count)
         node = NodeProcess(path)
         try:

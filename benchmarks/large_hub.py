@@ -21,7 +21,7 @@ from itertools import cycle, islice
 from pathlib import Path
 from unittest.mock import patch
 
-from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports, store_catalog
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir, store_catalog
 from benchmarks.http_search import ServerProcess, build_search_path, measure_bare_query_ms, send_requests
 from benchmarks.hub import SEED, copy_index_to_workers, get_worker_settings, wait_for_workers
 from benchmarks.listing_generator import ListingGenerator
@@ -42,6 +42,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.limits import MAX_FOUNDERS
+from tests.support.ports import find_free_port
 from tests.support.postgres import PostgresServer
 
 DISTINCT_LISTINGS = 100_000
@@ -181,7 +182,7 @@ def _read_process_tree_memory_mb(pid: int) -> float:
 
 def create_nodes(base: Path, count: int) -> None:
     """Create the populated node in `sender` and an empty node that can join it in `hub`."""
-    (port,) = find_free_ports(1)
+    port = find_free_port()
     keys = [create_data_dir(base / "sender", "Sender", port), create_data_dir(base / "hub", "Hub")]
     keys += [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(MAX_FOUNDERS - len(keys))]
     coop_id, bundle = create_charter(keys)

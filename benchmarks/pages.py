@@ -26,9 +26,9 @@ from typing import Any
 from urllib.parse import quote
 from urllib.request import Request, urlopen
 
-from benchmarks.coop_builder import find_free_ports
 from benchmarks.datasets.products import JudgedProduct, load_products
 from benchmarks.results import BenchmarkResult, format_table
+from tests.support.ports import find_free_port
 
 LISTINGS = 50_000
 ROUNDS = 15
@@ -43,7 +43,7 @@ class ShopProcess:
     """A shop that is driven only through its command line and HTTP, so that it can be of any version."""
 
     def __init__(self, python: str, directory: Path, stock: Path) -> None:
-        (port,) = find_free_ports(1)
+        port = find_free_port()
         self.url = f"http://127.0.0.1:{port}"
         self.samples_ms: dict[str, list[float]] = defaultdict(list)
         self._pid = 0

@@ -18,7 +18,7 @@ from pathlib import Path
 from aiohttp import web
 from msgspec.structs import replace
 
-from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir
 from benchmarks.results import BenchmarkResult
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.node.p2p.connection import PeerConnection, ResponseT
@@ -35,6 +35,7 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.items import ItemKind
+from tests.support.ports import find_free_port
 
 CHANGES = 100
 TIMEOUT_S = 60.0
@@ -89,7 +90,7 @@ class NodePair:
         pair_keys = [create_data_dir(base / name, name) for name in ("server", "client")]
         others = [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 2)]
         self.paths = [base / name for name in ("server", "client")]
-        self.ports = find_free_ports(2)  # Fixed, because a node announces a change of address.
+        self.ports = [find_free_port() for _ in range(2)]  # Fixed, because a node announces a change of address.
         self.urls = [f"http://127.0.0.1:{port}" for port in self.ports]
         self.keys = [*pair_keys, *others]
         self.coop_id, bundle = create_charter(pair_keys)

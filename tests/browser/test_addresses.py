@@ -14,7 +14,7 @@ from tests.browser.setup_steps import Person
 from tests.e2e.moving_shops import BEHIND_ROUTER, ShopMaker, create_sheet, list_skus, lose_disk, wait_for_backup
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all
 from tests.e2e.web_forms import launch_new_node
-from tests.system.network import find_free_port
+from tests.support.ports import find_free_port
 
 pytestmark = pytest.mark.timeout(600)
 

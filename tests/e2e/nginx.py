@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 from pathlib import Path
 
 LOCALHOST = "127.0.0.1"
@@ -38,8 +37,3 @@ def prepare_command(folder: Path) -> list[str] | None:
     main_config = folder / "nginx.conf"
     main_config.write_text(_MAIN_CONFIG.format(folder=folder, user="user root;" if os.geteuid() == 0 else ""))
     return [program, "-e", str(folder / "log.txt"), "-p", str(folder), "-c", str(main_config)]
-
-
-def find_free_port() -> int:
-    with socket.create_server((LOCALHOST, 0)) as sock:
-        return int(sock.getsockname()[1])

@@ -11,14 +11,15 @@ from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import Envelope
 
 from tests.support.email_text import get_text
-from tests.support.pebble import LOCALHOST, PebbleAuthority, find_unused_ports, running_pebble
+from tests.support.pebble import LOCALHOST, PebbleAuthority, running_pebble
+from tests.support.ports import find_free_port
 
 
 class MailServer:
     """Collects the text of each email."""
 
     def __init__(self) -> None:
-        (self.port,) = find_unused_ports(1)
+        self.port = find_free_port()
         self.texts: list[str] = []
 
     async def handle_DATA(self, _server: object, _session: object, envelope: Envelope) -> str:  # noqa: N802

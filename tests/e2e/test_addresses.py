@@ -29,7 +29,7 @@ from tests.e2e.moving_shops import (
 )
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.web_forms import FormClient
-from tests.system.network import find_free_port
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

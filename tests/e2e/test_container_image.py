@@ -20,8 +20,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.nginx import find_free_port
 from tests.e2e.shop_process import wait_until
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 ROOT = Path(__file__).resolve().parents[2]

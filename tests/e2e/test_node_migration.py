@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import socket
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,13 +12,9 @@ from coopnode.common.config import load_config
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
-
-
-def find_free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as sock:
-        return int(sock.getsockname()[1])
 
 
 def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:

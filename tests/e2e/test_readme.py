@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.coop_builder import find_free_ports
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 README = Path(__file__).parents[2] / "README.md"
@@ -23,7 +23,7 @@ def test_two_shops_publish_answer_curl_and_vote(tmp_path: Path) -> None:
     (script,) = re.findall(r"```bash\n(.*?)```", README.read_text("utf-8"), re.S)
     assert len(script.splitlines()) == 10
     assert "sleep" not in script
-    ports = find_free_ports(2)
+    ports = [find_free_port() for _ in range(2)]
     script = re.sub(r"842([01])", lambda match: str(ports[int(match[1])]), script)
     (tmp_path / ".venv").symlink_to(sys.prefix)
     with subprocess.Popen(

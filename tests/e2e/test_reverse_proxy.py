@@ -27,8 +27,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from tests.e2e import nginx
-from tests.e2e.nginx import LOCALHOST, find_free_port
+from tests.e2e.nginx import LOCALHOST
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
+from tests.support.ports import find_free_port
 
 pytestmark = pytest.mark.e2e
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
@@ -175,7 +176,8 @@ def reverse_proxy(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
                 shop.start()
             start = start_nginx if kind == "nginx" else start_caddy
             proxy = start(directory, port, http_port, backend.url.removeprefix("http://"))
-            wait_until(lambda: is_listening(port), f"{kind} to listen")
+            wait_until(lambda: is_listening(port) or proxy.poll() is not None, f"{kind} to listen")
+            assert proxy.poll() is None, (directory / "log.txt").read_text()
             create_coop(shops)
             yield ReverseProxy(kind, port, http_port, shops)
         finally:

@@ -26,12 +26,12 @@ from typing import Any
 
 import aiohttp
 
-from benchmarks.coop_builder import find_free_ports
 from coopnode.modules.systemd.units import RESTART_DELAY_S
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.metrics import parse_unlabeled_metrics
+from tests.support.ports import find_free_port
 from tests.support.postgres import PostgresServer
 
 BALANCER_EXAMPLE = Path(__file__).parents[2] / "examples" / "proxy" / "workers.caddy"
@@ -224,7 +224,7 @@ class SupervisedHub:
 
     def _start_balancer(self) -> str:
         """Run the documented example, and return its URL."""
-        (port,) = find_free_ports(1)
+        port = find_free_port()
         ports = {"8420": self._node_port, "8520": self._worker_port, "8521": self._worker_port + 1}
         routes = re.sub(r"8\d2\d", lambda match: str(ports[match[0]]), BALANCER_EXAMPLE.read_text("utf-8"))
         # Keep the buyers' made-up addresses.

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import shutil
-import socket
 import subprocess
 import sys
 import urllib.request
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
@@ -23,6 +21,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from tests.e2e.shop_process import wait_until
+from tests.support.ports import find_free_port
 
 LOCALHOST = "127.0.0.1"
 TERMS_URL = "data:text/plain,Do%20what%20thou%20wilt"
@@ -31,15 +30,6 @@ DOWNLOAD_SCRIPT = """
 import ssl, sys, urllib.request
 print(urllib.request.urlopen(sys.argv[1], context=ssl.create_default_context(cafile=sys.argv[2])).read().decode())
 """
-
-
-def find_unused_ports(count: int) -> list[int]:
-    """Return ports below the ephemeral range, so that no other test's connection takes one before it is bound."""
-    ports: list[int] = []
-    for port in random.SystemRandom().sample(range(15_000, 32_000), 200):
-        with suppress(OSError), socket.create_server((LOCALHOST, port)):
-            ports.append(port)
-    return ports[:count]
 
 
 def create_self_signed_pem(address: str = LOCALHOST) -> bytes:
@@ -67,9 +57,9 @@ class PebbleAuthority:
         self._path = path
         self._address = address
         self._namespace_prefix = namespace_prefix
-        self._acme_port, self._admin_port, self._dns_port, self._dns_admin_port, self.http_port, self.https_port = (
-            find_unused_ports(6)
-        )
+        self._acme_port, self._admin_port, self._dns_port, self._dns_admin_port, self.http_port, self.https_port = [
+            find_free_port() for _ in range(6)
+        ]
         self.directory_url = f"https://{address}:{self._acme_port}/dir"
         self.server_pem = path / "server.pem"
         """The certificate of the authority's own API."""

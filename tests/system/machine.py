@@ -16,8 +16,9 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime.control_client import SocketRpcClient
 from tests.support.fork_server import ForkedCommand, use_source
+from tests.support.ports import find_free_port
 from tests.system.clock import SharedInteger, WorldClock, measure_starvation_s
-from tests.system.network import LOCALHOST, Internet, find_free_port, to_loopback
+from tests.system.network import LOCALHOST, Internet, to_loopback
 from tests.system.sandbox import Sandbox
 
 HTTP_TIMEOUT_S = 120

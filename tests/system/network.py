@@ -8,14 +8,13 @@ forwards it. It comes from the caller's address in 127.0.0.0/8, which tells the 
 from __future__ import annotations
 
 import asyncio
-import secrets
-import socket
 import threading
 from collections.abc import Coroutine
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from tests.support.ports import find_free_port
 from tests.system.clock import POLL_INTERVAL_S, WorldClock
 
 T = TypeVar("T")
@@ -32,21 +31,6 @@ def to_loopback(public_ip: str) -> str:
 
 def to_public(loopback_ip: str) -> str:
     return PUBLIC_PREFIX + loopback_ip.removeprefix(LOOPBACK_PREFIX)
-
-
-def find_free_port() -> int:
-    """Return a port below those of outgoing connections, so that it stays free while its node is off.
-
-    No test process gets the same port again while this one runs.
-    """
-    while True:
-        port = 10_000 + secrets.randbelow(22_000)
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind((LOCALHOST, port))
-            with socket.socket(socket.AF_UNIX) as reservation:
-                reservation.bind(f"\0coopnode test port {port}")
-                reservation.detach()
-            return port
 
 
 @dataclass(frozen=True)

@@ -20,8 +20,8 @@ import urllib.request
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from benchmarks.coop_builder import find_free_ports
 from tests.e2e.shop_process import wait_until
+from tests.support.ports import find_free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 CERTIFICATES = Path("etc/ssl/certs/ca-certificates.crt")
@@ -69,7 +69,7 @@ def run_smoke_test(builder: ImageBuilder, data: Path) -> dict[str, object]:
     builder.run("from", "--name", CONTAINER, IMAGE)
     config = json.loads(builder.run("inspect", "--type", "image", IMAGE))["Docker"]["config"]
     uid = int(config["User"])
-    port = find_free_ports(1)[0]
+    port = find_free_port()
     data.mkdir(mode=0o700)
     os.chown(data, uid, uid)
 

@@ -43,7 +43,7 @@ from coopnode.protocol.p2p.backup_messages import AppendOutcome
 from tests.support.backed_up_node import SHEET, BackedUpNode, configure, patient_rounds, shop
 from tests.support.backups import write_file
 from tests.support.network import run_cluster, wait_until
-from tests.system.network import find_free_port
+from tests.support.ports import find_free_port
 
 __all__ = ["patient_rounds", "shop"]
 

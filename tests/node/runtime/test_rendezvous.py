@@ -24,8 +24,8 @@ from coopnode.protocol.backups import format_name
 from tests.support.backed_up_node import SHEET, BackedUpNode, patient_rounds, shop
 from tests.support.members import create_data_dir
 from tests.support.network import LiveNode, wait_until
+from tests.support.ports import find_free_port
 from tests.support.rpc import rpc
-from tests.system.network import find_free_port
 
 __all__ = ["patient_rounds", "shop"]
 

@@ -15,13 +15,14 @@ from coopnode.node.p2p.secure_socket import CHANNEL_PATH
 from coopnode.node.runtime.https.manager import CertificateManager
 from coopnode.node.server.middleware import plain_http
 from tests.node.runtime.https.listening import listening_node
-from tests.support.pebble import LOCALHOST, find_unused_ports
+from tests.support.pebble import LOCALHOST
+from tests.support.ports import find_free_port
 
 pytestmark = pytest.mark.quick
 
 
 async def test_plain_port_serves_no_page_before_the_first_certificate(tmp_path: Path) -> None:
-    http_port, https_port = find_unused_ports(2)
+    http_port, https_port = find_free_port(), find_free_port()
     async with (
         listening_node(tmp_path, http_port, https_port),
         aiohttp.request("GET", f"http://{LOCALHOST}:{http_port}/healthz") as response,
@@ -34,7 +35,7 @@ async def test_main_port_redirects_only_browsers_on_the_internet(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(CertificateManager, "ssl_context", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
-    async with listening_node(tmp_path, *find_unused_ports(2)) as node:
+    async with listening_node(tmp_path, find_free_port(), find_free_port()) as node:
 
         async def get_location(path: str) -> str | None:
             async with aiohttp.request("GET", node.url + path, allow_redirects=False) as response:
