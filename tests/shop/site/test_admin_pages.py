@@ -473,7 +473,9 @@ async def test_proposal_form_names_the_majority_only_for_yes_no_votes(member: Ad
 
 
 async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
-    proposed = await member.post_form("/admin/propose", title="A van?", text="For all.", kind="question")
+    proposed = await member.post_form(
+        "/admin/propose", title="A van?", text="For all.", kind="question", voting_period="1h"
+    )
     path = proposed.headers["Location"].partition("?")[0]
     await wait_until_poll_opens(node, path)
     rendered = parse_page(await member.get(path))
