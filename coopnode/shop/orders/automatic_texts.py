@@ -44,6 +44,12 @@ CHECKING_AREA = Message("The shop will check whether this address is within its 
 CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer applies. This price is without it.").id
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 REPRICING_DECLINED = Message("You declined the new total, so the rest of this order is canceled too.").id
+CANCELLATION_CROSSED = Message(
+    "The shop changed or shipped this order before your cancellation arrived. This comes closest to your request."
+).id
+CANCELED_TOO_LATE = Message(
+    "Your cancellation arrived after these goods had been shipped. You can ask to return them."
+).id
 PAYMENT_DETAILS_REVOKED = Message(
     "Do not pay with the details given so far, which may not be the shop's. If you have paid, contact your bank."
 ).id
@@ -78,6 +84,7 @@ AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
+AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 

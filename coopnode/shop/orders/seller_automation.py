@@ -46,7 +46,7 @@ from coopnode.shop.orders import (
     tax_exemptions,
     treasury_reporting,
 )
-from coopnode.shop.orders.amendments import repricing
+from coopnode.shop.orders.amendments import crossings, repricing
 from coopnode.shop.orders.amendments.drafts import can_mark_down
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.loading import is_pickup_route
@@ -99,7 +99,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         cancellation = {"event": OrderEventKind.CANCEL.value, "reason": reason}
         sending.send_event(mailbox, order, OrderSide.SELLER, cancellation)
         return
-    if body := repricing.reprice_after_cancellation(mailbox, order):
+    if body := crossings.answer_crossed_cancellation(order) or repricing.reprice_after_cancellation(mailbox, order):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return
     reservations.sync_order_stock(mailbox.tx, context, thread_id, order)
