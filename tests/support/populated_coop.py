@@ -15,10 +15,13 @@ from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.node.server.api.endpoints import ApiEndpoint
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from tests.modules.goal_rooms.room_environment import create_guest_room
 from tests.modules.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 from tests.support.members import InMemoryCoop
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.voting import cast_ballots, open_poll, run_poll
 from tests.support.web_harness import MemberNode, RunningNode, listing_record, running_node, stock_record
@@ -60,6 +63,10 @@ class PopulatedCoop:
     """Product ID of the hammer."""
     room: str
     """Access token of a guest's goal room."""
+    order: str
+    """ID of the order under `ORDER_TOKEN`."""
+    invoice: str
+    """Number of its invoice."""
 
     def path_for(self, operation: ApiEndpoint[Any]) -> str:
         """Return a path for this endpoint that refers to existing data."""
@@ -80,6 +87,8 @@ class PopulatedCoop:
             "product_id": self.product,
             "access_token": self.room if operation.name == "room" else ORDER_TOKEN,
             "storefront": "corner",
+            "order": self.order,
+            "number": self.invoice,
         }
         query = f"?member={member}&sku=H-1" if operation.name == "proved_listing" else ""
         return operation.openapi_path.format(**path_params) + query
@@ -118,8 +127,13 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
         await node.perform(
             checkout.check_out, access_token=ORDER_TOKEN, drafts=[share], customer={"name": "Gil"}, destination={}
         )
+        (order,) = (await node.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"]
+        await node.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+        for action in ("accept", "invoice"):
+            invoiced = await node.perform(rpc(SubmitOrderAction), order=order["id"], action=action, side="seller")
+        invoice = invoiced["invoices"][0]["number"]
         (hammer,) = (await node.json("/api/v1/products?q=hammer"))["products"]
-        yield PopulatedCoop(node, poll, decided, hammer["id"], await _open_room(node))
+        yield PopulatedCoop(node, poll, decided, hammer["id"], await _open_room(node), order["id"], invoice)
 
 
 async def _open_room(node: RunningNode) -> str:

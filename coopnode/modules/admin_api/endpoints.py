@@ -31,17 +31,17 @@ from coopnode.node.inventory.rpc_schemas import (
     RemoveListing,
     SetStock,
 )
-from coopnode.node.server.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
+from coopnode.node.server.api.endpoints import JSON, PDF, XML, ApiEndpoint, ResponseT
 from coopnode.shop.imports.rpc_schemas import CommitImport, UndoImport
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, IssueInvoice
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, GetOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.schemas import InvoiceFileRequest
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.webhooks.schemas import AdminOrder
 
-PDF = "application/pdf"
 _READ_OPERATIONS: dict[object, DeclaredOperation] = {AdminOrder: GetOrder, AdminProduct: GetInventoryItem}
 """Changing an order or a product returns it, so the token must be allowed to read it."""
 
@@ -60,11 +60,6 @@ class AdminEndpoint(ApiEndpoint[ResponseT]):
     def method(self) -> str:
         """The HTTP method."""
         return self.verb
-
-    @property
-    def media_types(self) -> tuple[str, ...]:
-        """The media types that a successful response can have."""
-        return (PDF, XML) if self.response_type is None else (JSON,)
 
 
 def _declare(
@@ -91,6 +86,8 @@ def _declare(
         summary,
         response_type,
         query_type=EmptyRequest if is_mutating or input_type is None else input_type,
+        media_type=JSON if response_type else PDF,
+        other_media_types=() if response_type else (XML,),
         body_type=input_type if is_mutating else None,
         is_mutating=is_mutating,
         can_return_404=is_mutating or names_resource,
@@ -277,7 +274,7 @@ ISSUE_INVOICE = _declare(
 )
 DOWNLOAD_INVOICE: AdminEndpoint[ApiResponse] = _declare(
     "download_invoice", "GET /orders/{order}/invoices/{number:.+}", [ExportOrderDocument],
-    "Download an invoice or credit note, exactly as it was issued.", None, schemas.InvoiceFileRequest,
+    "Download an invoice or credit note, exactly as it was issued.", None, InvoiceFileRequest,
 )
 # fmt: on
 

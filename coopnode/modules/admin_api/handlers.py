@@ -54,7 +54,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
-from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.orders.schemas import InvoiceFileRequest, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.webhooks.orders import find_sale, load_admin_order
@@ -443,8 +443,8 @@ def _issue_invoice(call: ApiCall, body: schemas.InvoiceInput) -> AdminOrder:
     return get_order(call)
 
 
-def _download_invoice(call: ApiCall, query: schemas.InvoiceFileRequest) -> OrderDocumentFile:
-    kind = DocumentKind.INVOICE if query.kind == "invoice" else DocumentKind.CREDIT_NOTE
+def _download_invoice(call: ApiCall, query: InvoiceFileRequest) -> OrderDocumentFile:
+    kind = DocumentKind[query.kind.upper()]
     return call.execute(ExportOrderDocument(call.order_id, kind, call.path["number"], OrderSide.SELLER, query.format))
 
 

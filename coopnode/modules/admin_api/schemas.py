@@ -537,13 +537,3 @@ class AdminInvoicePage(CursorPage, frozen=True, kw_only=True):
     """Invoices and credit notes, oldest first."""
 
     invoices: list[AdminInvoice]
-
-
-class InvoiceFileRequest(ApiRequest, frozen=True, kw_only=True):
-    """Which file to download."""
-
-    kind: _DocumentKind = "invoice"
-    format: Annotated[
-        Literal["pdf", "ubl", "cii", "peppol"],
-        describe_field("peppol: the UBL file, refused unless it follows Peppol BIS Billing 3."),
-    ] = "pdf"

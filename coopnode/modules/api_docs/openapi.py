@@ -202,9 +202,8 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
     spec["parameters"] = [*path_params, *_build_query_params(endpoint)]
     problems = [400, 406, 414, 429, 500, 503]
     problems += [404] * endpoint.can_return_404 + [409] * endpoint.requires_coop + [413, 415] * bool(endpoint.body_type)
-    media_types: tuple[str, ...] = (endpoint.media_type,)
+    media_types = (endpoint.media_type, *endpoint.other_media_types)
     if isinstance(endpoint, AdminEndpoint):
-        media_types = endpoint.media_types
         spec |= {"tags": ["admin"], "security": [{SECURITY_SCHEME: [scope.value for scope in endpoint.scopes]}]}
         spec["parameters"] += [_IDEMPOTENCY_KEY] * endpoint.is_mutating
         problems += [401, 403] + [422] * endpoint.is_mutating
@@ -215,7 +214,7 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
     content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
     if endpoint.body_type:
         spec["requestBody"] = {"required": True, "content": {JSON: {"schema": schema_refs[endpoint.body_type]}}}
-    if endpoint.body_type or isinstance(endpoint, AdminEndpoint):  # never cached
+    if endpoint.body_type or endpoint.is_private or isinstance(endpoint, AdminEndpoint):  # never cached
         success: Json = {"200": {"description": "Success.", "content": dict.fromkeys(media_types, content)}}
         spec["responses"] = success | error_responses
         return spec

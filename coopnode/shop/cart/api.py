@@ -16,7 +16,8 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.node.server.api import catalog
-from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
+from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body, parse_query
+from coopnode.node.server.headers import download_response, mark_no_store
 from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
@@ -27,12 +28,22 @@ from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import build_destination, create_checkout_service, to_seller_order
-from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE
+from coopnode.shop.cart.endpoints import (
+    CART_ESTIMATE,
+    CHECKOUT,
+    CHECKOUT_ORDERS,
+    ORDER_EVENT,
+    ORDER_INVOICE,
+    TRANSFER_FILE,
+)
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.retries import identify_checkout, identify_event
 from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
-from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.schemas import EVENT_DATA_EXAMPLES, BuyerOrderSchema, OrderEventRequest
+from coopnode.shop.invoices.models import DocumentKind
+from coopnode.shop.invoices.operations import load_document_file
+from coopnode.shop.invoices.rpc_schemas import OrderDocumentFile
+from coopnode.shop.orders.operations import check_version, load_order
+from coopnode.shop.orders.schemas import EVENT_DATA_EXAMPLES, BuyerOrderSchema, InvoiceFileRequest, OrderEventRequest
 from coopnode.shop.orders.views import build_optional_price, build_taxes
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
@@ -104,6 +115,20 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             response.headers["Idempotent-Replayed"] = "true"
         return response
 
+    async def get_invoice(request: web.Request) -> web.Response:
+        """Return the file of an invoice or credit note."""
+        query = parse_query(request, InvoiceFileRequest)
+        access_token, order, number = (request.match_info[name] for name in ORDER_INVOICE.path_params)
+        catalog.require_coop(node)
+
+        def load(tx: Transaction) -> OrderDocumentFile:
+            row = cart_checkout.get_checkout_order(tx, node.context, access_token, order, guests_only=True)
+            kind = DocumentKind[query.kind.upper()]
+            return load_document_file(tx, node.context, row.thread_id, kind, number, query.format)
+
+        file = await node.read(load)
+        return mark_no_store(download_response(file.content, file.filename, file.media_type))
+
     async def get_transfer_file(request: web.Request) -> web.Response:
         """Return a pain.001 file for a checkout's bank transfers."""
         body = await parse_json_body(request, TransferFileRequest)
@@ -134,6 +159,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(CART_ESTIMATE, estimate_cart)
     yield from bind_operation(CHECKOUT, place_orders)
     yield from bind_operation(CHECKOUT_ORDERS, get_orders)
+    yield from bind_operation(ORDER_INVOICE, get_invoice)
     yield from bind_operation(ORDER_EVENT, post_order_event)
     yield from bind_operation(TRANSFER_FILE, get_transfer_file)
 
@@ -150,7 +176,8 @@ def _submit_event_once(
     if fingerprint and idempotency.find_previous(tx, fingerprint, now_ms):
         return False
     thread_id = cart_checkout.get_payable_id(tx, context, access_token, body.order, guests_only=True)
-    earlier_count = len(load_order(tx, thread_id).history)
+    order = load_order(tx, thread_id)
+    check_version(order, body.expected_version)
     try:
         cart_checkout.submit_buyer_event(
             tx, context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
@@ -162,7 +189,7 @@ def _submit_event_once(
         reason = f"{translate_message(error)} Example of `data` for {body.action}: {example}"
         raise InvalidInputError("{reason}", reason=reason, code=error.code) from error
     # A request without effect stores no key, so that the guest's quota of events also limits their keys.
-    if fingerprint and len(load_order(tx, thread_id).history) > earlier_count:
+    if fingerprint and len(load_order(tx, thread_id).history) > len(order.history):
         idempotency.claim_key(tx, fingerprint, now_ms)
     return True
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from coopnode.common import schemas
-from coopnode.node.server.api.endpoints import XML, ApiEndpoint
+from coopnode.node.server.api.endpoints import PDF, XML, ApiEndpoint
 from coopnode.shop.cart.schemas import CartEstimateRequest, CartEstimateResponse, CheckoutRequest, CheckoutResponse
 from coopnode.shop.orders import schemas as order_schemas
 from coopnode.shop.payments.schemas import TransferFileRequest
@@ -43,6 +43,16 @@ CHECKOUT_ORDERS = ApiEndpoint(
     CheckoutResponse,
     can_return_404=True,
 )
+ORDER_INVOICE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
+    "order_invoice",
+    "/api/v1/orders/{access_token}/{order}/invoices/{number:.+}",
+    "Download an invoice or credit note of a checkout's order.",
+    query_type=order_schemas.InvoiceFileRequest,
+    media_type=PDF,
+    other_media_types=(XML,),
+    is_private=True,
+    can_return_404=True,
+)
 ORDER_EVENT = ApiEndpoint(
     "order_event",
     "/api/v1/orders/{access_token}",
@@ -67,4 +77,4 @@ TRANSFER_FILE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
 )
 
 
-ENDPOINTS = (CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE)
+ENDPOINTS = (CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_INVOICE, ORDER_EVENT, TRANSFER_FILE)

@@ -37,6 +37,7 @@ from coopnode.shop.cart.pages.cart import prepare_payment
 from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import order_file
+from coopnode.shop.orders.operations import check_version, load_order
 from coopnode.shop.orders.tables.orders import GUEST_SIDE
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
@@ -142,6 +143,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             kind, fields = _parse_buyer_event(form)
             thread_id = form.get("order", "")
             user_id = None if session is None else session.user.user_id
+            if "lines" in fields and "version" in form:  # The buyer has counted from the quantities on their page.
+                row = checkout.get_checkout_order(tx, node.context, access_token, thread_id)
+                check_version(load_order(tx, row.thread_id), _parse_int(form["version"]))
             checkout.submit_buyer_event(tx, node.context, access_token, thread_id, kind, fields, user_id=user_id)
 
         try:

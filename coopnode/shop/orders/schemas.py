@@ -198,6 +198,25 @@ class PendingMessageSchema(ApiResponse, frozen=True, kw_only=True):
     attempts: Count
 
 
+class BuyerInvoiceSchema(ApiResponse, frozen=True, kw_only=True):
+    """An invoice or credit note. Download it from `/api/v1/orders/{access_token}/{order}/invoices/{number}`."""
+
+    number: str
+    issued_ms: TimestampMs
+    due_ms: TimestampMs | None
+    total: PriceSchema
+
+
+class InvoiceFileRequest(ApiRequest, frozen=True, kw_only=True):
+    """Which file to download."""
+
+    kind: Literal["invoice", "credit_note"] = "invoice"
+    format: Annotated[
+        Literal["pdf", "ubl", "cii", "peppol"],
+        describe_field("peppol: the UBL file, refused unless it follows Peppol BIS Billing 3."),
+    ] = "pdf"
+
+
 class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     """The buyer's view of an order."""
 
@@ -221,8 +240,11 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     payment: OrderPaymentSchema
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
     shipments: tuple[ShipmentSchema, ...]
+    invoices: tuple[BuyerInvoiceSchema, ...]
+    credit_notes: tuple[BuyerInvoiceSchema, ...]
     legal_texts: Annotated[tuple[LegalTextVersion, ...], describe_field("The seller's texts that apply to the order.")]
     history: tuple[OrderEventSchema, ...]
+    version: Annotated[Count, describe_field("Increases with each event that changes the order.")]
     pending_messages: tuple[PendingMessageSchema, ...]
     taxes: tuple[TaxSchema, ...] = ()
 
@@ -283,3 +305,4 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
         "comment",
     ]
     data: _EventData = field(default_factory=dict)
+    expected_version: Annotated[Count | None, describe_field("Fail unless the order has this `version`.")] = None

@@ -18,6 +18,7 @@ from coopnode.modules.api_docs.example_requests import ExampleRequest
 from coopnode.modules.api_docs.openapi import build_openapi
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.server.api.endpoints import CHANGES, TESTIMONIAL_PROOF, list_endpoints
+from coopnode.shop.cart.endpoints import ORDER_INVOICE
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.modules.admin_api.api_shop import serve_shop
 from tests.modules.stripe.card_shop import CardShop, card
@@ -25,7 +26,7 @@ from tests.shop.payments.conftest import shop
 from tests.shop.webhooks.shop import market
 from tests.support.members import InMemoryCoop
 from tests.support.order_environment import FLOUR, INVOICE_SETTINGS, OrderEnvironment
-from tests.support.populated_coop import populated_coop
+from tests.support.populated_coop import ORDER_TOKEN, populated_coop
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode, wait_until
@@ -81,8 +82,13 @@ async def test_public_examples(net: InMemoryCoop, requests: dict[str, ExampleReq
             made_up["id"]: scene.poll,
             made_up["key"]: scene.path_for(TESTIMONIAL_PROOF).rpartition("/")[2],
         }
+        invoiced = {
+            made_up["access_token"]: ORDER_TOKEN,
+            made_up["number"]: scene.invoice,
+            examples.ORDER_ID: scene.order,
+        }
         for endpoint in list_endpoints():
-            request = requests[endpoint.name].substitute(values)
+            request = requests[endpoint.name].substitute(values | (invoiced if endpoint is ORDER_INVOICE else {}))
             if endpoint is CHANGES:  # Its body never ends.
                 await run_script(f"{request.to_curl()} --head --fail", node, tmp_path)
                 continue

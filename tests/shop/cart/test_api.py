@@ -11,18 +11,21 @@ from typing import Any
 import pytest
 
 from coopnode.common.session_cookies import get_session_cookie_name
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart import checkout_service
 from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.webhooks import idempotency
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.support.guest_browser import member_ids
+from tests.support.order_environment import ADDRESS, FLOUR, INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
@@ -119,6 +122,38 @@ async def test_retried_cancellation_is_applied_once(shop: RunningNode) -> None:
     form = event | {"quantity0": "1", "page_id": re.findall(r'name="page_id" value="(\w+)"', page)[0]}
     await asyncio.gather(*(shop.request("POST", f"/order/{ORDER_TOKEN}", data=form) for _ in range(2)))
     assert (await shop.json(path))["orders"][0]["total"]["minor"] == 160
+
+
+async def test_cancellation_counts_from_the_quantity_that_the_buyer_saw(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 4, max_total={"minor": 640, "currency": "EUR"})
+    (seen,) = (await post_json(shop, "checkout", body | {"access_token": ORDER_TOKEN}))["orders"]
+    page = (await shop.request("GET", f"/order/{ORDER_TOKEN}")).text
+    await shop.perform(rpc(AmendOrder), order=seen["id"], changes={"quantities": [["w1", 3]]})
+    event = {"order": seen["id"], "action": "cancel"}
+    form = event | {"quantity0": "1", "version": re.findall(r'name="version" value="(\d+)"', page)[0]}
+    assert "has changed since" in (await shop.request("POST", f"/order/{ORDER_TOKEN}", data=form)).text
+    request = event | {"data": {"lines": [[0, 1]]}, "expected_version": seen["version"]}
+    assert "has changed since" in (await post_json(shop, f"orders/{ORDER_TOKEN}", request, 400))["detail"]
+    result = await post_json(shop, f"orders/{ORDER_TOKEN}", request | {"expected_version": seen["version"] + 1})
+    assert result["orders"][0]["total"]["minor"] == 320
+
+
+async def test_client_downloads_invoices_and_credit_notes(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+    await shop.perform(rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=9_000)
+    body = checkout_body((await member_ids(shop))[MILL], "flour", 2, max_total={"minor": 999, "currency": "EUR"})
+    body |= {"access_token": ORDER_TOKEN, "billing_address": ADDRESS}
+    (order,) = (await post_json(shop, "checkout", body))["orders"]
+    for action in ("invoice", "cancel", "credit_note"):
+        await shop.perform(rpc(SubmitOrderAction), order=order["id"], action=action, side="seller")
+    (latest,) = (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"]
+    for kind in ("invoice", "credit_note"):
+        (document,) = latest[f"{kind}s"]
+        assert document["total"] == order["total"]
+        path = f"/api/v1/orders/{ORDER_TOKEN}/{order['id']}/invoices/{document['number']}?kind={kind}"
+        assert (await shop.get(path)).headers["Content-Type"] == "application/pdf"
+        assert f">{document['number']}<" in (await shop.get(f"{path}&format=ubl")).text
+        assert (await shop.get(path.replace(ORDER_TOKEN, "B" * 28))).status == 404
 
 
 async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:

@@ -23,6 +23,7 @@ JSON = "application/json"
 MSGPACK = "application/msgpack"
 CALENDAR = "text/calendar"
 JSON_LD = "application/ld+json"
+PDF = "application/pdf"
 XML = "application/xml"
 NDJSON = "application/x-ndjson"
 EVENT_STREAM = "text/event-stream"
@@ -44,6 +45,10 @@ class ApiEndpoint(Generic[ResponseT]):
     """None if the response is raw bytes of `media_type`."""
     query_type: type[schemas.ApiRequest] = schemas.EmptyRequest
     media_type: str = JSON
+    other_media_types: tuple[str, ...] = ()
+    """Those that a query parameter can select."""
+    is_private: bool = False
+    """Whether the response must not be stored, and so has no ETag."""
     has_json_ld: bool = False
     """Whether the response is also available as schema.org JSON-LD."""
     body_type: type[schemas.ApiRequest] | None = None
