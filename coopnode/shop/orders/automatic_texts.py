@@ -41,6 +41,9 @@ OFFER_SPLIT = Message(
 NO_DELIVERY = Message("This shop does not deliver this order to your address, and offers no pickup.").id
 OUT_OF_AREA = Message("This address is outside the delivery radius.").id
 CHECKING_AREA = Message("The shop will check whether this address is within its delivery radius.").id
+CHECKING_DAY = Message(
+    "The cut-off passed before the shop could accept your order. It will tell you whether it can keep the day."
+).id
 CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer applies. This price is without it.").id
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 REPRICING_DECLINED = Message("You declined the new total, so the rest of this order is canceled too.").id
@@ -78,13 +81,13 @@ ERASURE_REQUEST = Message("Please delete my name and address as soon as the law 
 """Not one of `AUTOMATIC_MESSAGES`: the buyer sends it, so no node generates it again after a restore."""
 WEIGHED_AS_ORDERED = Message("The final weight is as ordered.").id
 """Likewise: a person sends it."""
-HOLD_MESSAGES = frozenset({NOT_RESERVED, CREDIT_HOLD, CHECKING_AREA, MISSING_TAX})
+HOLD_MESSAGES = frozenset({NOT_RESERVED, CREDIT_HOLD, CHECKING_AREA, CHECKING_DAY, MISSING_TAX})
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_APPROVED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
-AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE}
+AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 

@@ -142,6 +142,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
     has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
         mailbox, thread_id, order
     )
+    is_late = _has_missed_cutoff(mailbox.tx, terms, thread_id, order)
     if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order):
         reservations.clear_cooldown(mailbox.tx, order)
         delivery_days.take_place(mailbox.tx, thread_id, order)
@@ -154,6 +155,8 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
     elif not (is_near and offers.is_expected_country(terms, order)) and not is_entered_by_seller(order):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
+    elif is_late:
+        _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
     elif offers.list_shortages(mailbox.tx, context, thread_id, order):
         _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
     elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
@@ -161,6 +164,13 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
     return False
+
+
+def _has_missed_cutoff(tx: Transaction, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether an order had no place on its day when orders for that day closed."""
+    if not delivery_days.is_past_cutoff(terms, order) or offers.has_promised_date(tx, order):
+        return False
+    return was_told(order, automatic_texts.CHECKING_DAY) or not delivery_days.is_booked(tx, thread_id, order)
 
 
 def _is_only_commented(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:

@@ -1,7 +1,8 @@
 """Delivery and pickup days on orders: offer them in quotes, choose one, and book and release places.
 
 The published schedule only serves display. The seller's node decides, by its own clock and in the transaction that
-handles the order, so of two orders for the last place the second gets a new quote.
+handles the order, so of two orders for the last place the second gets a new quote. An order that was sent in time but
+has no place by the cut-off keeps its day until staff decide, since only the buyer's node vouches for the time.
 """
 
 from __future__ import annotations
@@ -21,13 +22,14 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.orders.bodies import QuoteBody
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.payments.status import is_entered_by_seller
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 from coopnode.shop.shipping.order_days import get_delivery_day, get_moved_day, get_quoted_days
-from coopnode.shop.shipping.schedules import MAX_CLOSED_PERIODS, DeliverySchedule
+from coopnode.shop.shipping.schedules import MAX_CLOSED_PERIODS, MAX_QUOTED_DAYS, DeliverySchedule
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
@@ -101,16 +103,46 @@ def build_quote_fields(
 
     An order that staff enter has a day only if they name one, which they may do after its cut-off.
     """
-    by_staff = is_entered_by_seller(order)
-    if by_staff and "delivery_date" not in (order.request or {}):
+    if is_entered_by_seller(order) and "delivery_date" not in (order.request or {}):
         return {}
     schedules = _load_current_schedules(tx, terms)
     rows = [
-        [index, list(map(str, schedule.list_open_days(terms.now_ms, ignore_cutoff=by_staff))), schedule.hours]
+        [index, list(map(str, _list_days(schedule, order, terms.now_ms))), schedule.hours]
         for index, method in enumerate(methods)
         if (schedule := schedules.get(str(method["name"]))) is not None
     ]
     return {"delivery_dates": rows} if rows else {}
+
+
+def _list_days(schedule: DeliverySchedule, order: OrderState, now_ms: int) -> list[date]:
+    """Return the days that an order can have now: the open ones, and its own if only its delivery was late."""
+    free_days = schedule.list_open_days(now_ms, ignore_cutoff=True)
+    if is_entered_by_seller(order):
+        return free_days
+    own_day = (order.placement or {}).get("delivery_date") or (order.request or {}).get("delivery_date")
+    late = [day for day in free_days if str(day) == own_day and _was_sent_before(order, schedule.get_cutoff_ms(day))]
+    return sorted({*late, *schedule.list_open_days(now_ms)})[:MAX_QUOTED_DAYS]
+
+
+def _was_sent_before(order: OrderState, cutoff_ms: int) -> bool:
+    """Return whether the buyer ordered before a cut-off, or would have if the seller had quoted in time."""
+    kinds = (OrderEventKind.REQUEST_QUOTE, OrderEventKind.QUOTE, OrderEventKind.PLACE_ORDER)
+    in_time = [event.kind for event in iter_events(order, *kinds) if event.message.sent_at_ms < cutoff_ms]
+    return bool(in_time) and in_time[-1] is not OrderEventKind.QUOTE
+
+
+def is_past_cutoff(terms: SellerTerms, order: OrderState) -> bool:
+    """Return whether orders have closed for the day of an order that a buyer has placed."""
+    booking = get_booking(order)
+    if booking is None or is_entered_by_seller(order) or (schedule := load_schedules(terms).get(booking[0])) is None:
+        return False
+    return terms.now_ms >= schedule.get_cutoff_ms(date.fromisoformat(booking[1]))
+
+
+def is_booked(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether an order holds a place on its day."""
+    booking = get_booking(order)
+    return booking is not None and tx.table(DeliveryBookingTable).get(thread_id) == booking
 
 
 def find_default_day(tx: Transaction, terms: SellerTerms, method: str) -> str:
@@ -142,7 +174,7 @@ def has_place(
     day = date.fromisoformat(booking[1])
     if by_staff or is_entered_by_seller(order):
         return day >= schedule.get_today(terms.now_ms) and not schedule.is_closed(day) and day not in schedule.full
-    return day in schedule.list_open_days(terms.now_ms)
+    return day in _list_days(schedule, order, terms.now_ms)
 
 
 def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:

@@ -13,6 +13,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts, buyer_automation
+from coopnode.shop.orders.automatic_texts import CHECKING_DAY
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -84,14 +85,29 @@ def test_second_order_for_the_last_place_waits_for_another_day(shop: OrderEnviro
     assert shop.view_order("bert", shop.buy(("flour", 1)))["delivery_date"] == TUESDAY, "the earliest by default"
 
 
-def test_order_that_arrives_after_the_cutoff_is_not_moved_unasked(shop: OrderEnvironment) -> None:
+def order_while_off(shop: OrderEnvironment, sent: str, arrived: str) -> Any:
     shop.net.offline.add("anna")
+    set_time(shop, sent)
     order = shop.buy(data={"delivery_date": TUESDAY})
-    set_time(shop, "2027-03-01 17:00Z")
+    set_time(shop, arrived)
     shop.net.offline.clear()
     shop.post.retry_now("bert")
     shop.post.deliver_all()
-    view = shop.view_order("bert", order)
+    return shop.view_order("bert", order)
+
+
+def test_seller_who_was_off_at_the_cutoff_decides_about_the_day(shop: OrderEnvironment) -> None:
+    view = order_while_off(shop, "2027-03-01 16:30Z", "2027-03-02 03:30Z")
+    assert (view["status"], view["history"][-1]["text"]) == ("ordered", CHECKING_DAY)
+    assert shop.view_order("anna", view["id"])["next_action"] == "accept"
+    assert shop.send_event("anna", view["id"], "accept")["delivery_date"] == TUESDAY
+
+
+@pytest.mark.parametrize(
+    ("sent", "arrived"), [("2027-03-01 17:00Z", "2027-03-01 17:00Z"), ("2027-03-01 16:30Z", "2027-03-03 03:30Z")]
+)
+def test_order_that_is_too_late_is_not_moved_unasked(shop: OrderEnvironment, sent: str, arrived: str) -> None:
+    view = order_while_off(shop, sent, arrived)
     assert (view["status"], view["quote"]["shipping_methods"][0]["delivery_days"]["dates"][0]) == ("quoted", FRIDAY)
 
 
