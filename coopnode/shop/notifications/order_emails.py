@@ -193,6 +193,8 @@ def _describe_changes(order: OrderView) -> Iterator[str]:
         elif line is not None and line.quantity != item.quantity:
             difference = _describe_difference(item.quantity, line.quantity, line.unit_label)
             yield f"{_format_item(line.quantity, line.unit_label, line.title)} ({difference})"
+    if order.quote and order.quote.unavailable_date:
+        yield format_row(i18n.format_day(order.quote.unavailable_date), _("No longer available"))
     yield from (warning.translate() for warning in order.warnings)
     if order.joint_payment and order.id in order.joint_payment.orders:
         yield _(
@@ -219,7 +221,10 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
     if order.is_combined_delivery and order.display_status in ("awaiting_stops", *_FAILED_STATUSES):
         advice = _describe_acceptance(order)
     elif order.next_action in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.PLACE_ORDER):
-        advice = _("The seller is waiting for your answer.")
+        is_on_hold = order.pending_amendment is not None
+        advice = (
+            _("Nothing is shipped until you answer.") if is_on_hold else _("The seller is waiting for your answer.")
+        )
         label = get_next_action_label(order.next_action)
     elif event_kind == OrderEventKind.COMMENT:
         advice = _("You can reply on your order page.")

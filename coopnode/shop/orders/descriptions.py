@@ -162,6 +162,7 @@ def get_next_action_label(kind: str) -> str:
         OrderEventKind.PLACE_ORDER: _("Review quote"),
         OrderEventKind.RECEIVE: _("Confirm receipt"),
         OrderEventKind.ACCEPT_AMENDMENT: _("Review change"),
+        OrderEventKind.REJECT_AMENDMENT: _("Follow up on change"),
         OrderEventKind.INVOICE: _("Create invoice"),
         OrderEventKind.CREDIT_NOTE: _("Create credit note"),
         OrderEventKind.CORRECT_CUSTOMER: _("Delete customer data"),

@@ -211,6 +211,8 @@ def _get_next_seller_action(order: OrderState) -> str:
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value
+    if expiry.awaits_repricing(order):  # No person has proposed it, so it could go unnoticed.
+        return OrderEventKind.REJECT_AMENDMENT
     if order.status is OrderStatus.ACCEPTED and not order.pending_amendment:
         is_unpaid = payment_status.is_awaiting_payment(order)
         if is_unpaid and order.is_collected:

@@ -83,7 +83,7 @@ def test_partial_cancellation_loses_free_shipping(shop: OrderEnvironment) -> Non
     shop.send_event("bert", order, "cancel", lines=[[0, 1]])
     shop.send_event("bert", order, "cancel", lines=[[1, 1]])  # ends the first proposal, but not the reason for it
     view = shop.view_order("anna", order)
-    assert (view["pending_amendment"]["total"]["after"]["minor"], view["next_action"]) == (598, "")
+    assert (view["pending_amendment"]["total"]["after"]["minor"], view["next_action"]) == (598, "reject_amendment")
     assert "conditions of the shipping method" in str(view["warnings"])
     with pytest.raises(InvalidInputError, match="has not answered"):
         shop.send_event("anna", order, "shipment")

@@ -31,7 +31,7 @@ from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.shop.orders.limited_stock import LISTING, act, env, get_available, view
 from tests.support.notifications import get_due_notifications
-from tests.support.order_environment import OrderEnvironment
+from tests.support.order_environment import CUSTOMER, OrderEnvironment
 from tests.support.rpc import rpc
 
 __all__ = ["env"]
@@ -124,6 +124,23 @@ def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> Non
     assert (
         env.net["anna"].context.database.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
     )
+
+
+def test_new_price_that_a_guest_leaves_unanswered_is_a_task_and_expires(env: OrderEnvironment) -> None:
+    listing = LISTING | {"price_tiers": [[4, 300]]}
+    env.net.run_operation("anna", rpc(AddListing), sku="ten", listing=listing, quantity_milli=10_000)
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("ten", 4),), PriceLimit(10**9, "EUR", "parcel"))
+    customer = CUSTOMER | {"email": "x@example.org"}
+    env.post.execute(
+        "bert", lambda tx, context: checkout.check_out(tx, context, "t", [draft], customer, {"country": "DE"})
+    )
+    order = env.list_orders("anna")["orders"][0]["id"]
+    cancellation = (order, OrderEventKind.CANCEL, {"lines": [[0, 1]]})
+    env.post.execute("bert", lambda tx, context: checkout.submit_buyer_event(tx, context, "t", *cancellation))
+    pass_days(env, 6)
+    assert (view(env, order)["next_action"], get_available(env)) == ("reject_amendment", 7)
+    pass_days(env, 1)
+    assert (view(env, order)["display_status"], get_available(env)) == ("expired", 10)
 
 
 @pytest.mark.on_file

@@ -95,7 +95,17 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
         return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)
+    if is_guest and awaits_repricing(order):
+        *_, proposal = iter_events(order, OrderEventKind.AMEND)
+        at_ms = proposal.message.sent_at_ms + limits.load_limits(tx).payment_days * DAY_MS
+        return OrderExpiry(at_ms, automatic_texts.NOT_APPROVED)
     return None
+
+
+def awaits_repricing(order: OrderState) -> bool:
+    """Return whether the buyer has yet to answer the higher prices that their own cancellation has caused."""
+    pending = order.pending_amendment
+    return pending is not None and pending.body.get("reason") == automatic_texts.REPRICED
 
 
 def _get_approval_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
