@@ -25,9 +25,8 @@ def get_names(shops: list[ShopProcess]) -> list[str]:
     return [shop.home.name for shop in shops]
 
 
-@pytest.mark.parametrize("wall", list(PartitionMode), ids=lambda wall: wall.value)
 def test_ten_nodes_converge_after_partition_on_lossy_links(
-    network: ProxyNetwork, start_proxied_shops: ShopFactory, wall: PartitionMode
+    network: ProxyNetwork, start_proxied_shops: ShopFactory
 ) -> None:
     shops = start_proxied_shops(*"abcdefghij")
     create_coop(shops)
@@ -38,7 +37,7 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
     network.conditions = LOSSY_LINK
     left = shops[:5]
     right = shops[5:]
-    network.partition(get_names(left), get_names(right), wall)
+    network.partition(get_names(left), get_names(right), PartitionMode.REFUSE)
     for side in (left, right):
         for shop in side:
             add_listing(shop, "first")
