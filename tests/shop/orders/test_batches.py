@@ -141,6 +141,11 @@ def test_commands_share_the_query(shop: OrderEnvironment, orders: list[str], tmp
     assert lines[:2] == ["Updated 1 order.", "Skipped 2027-00001: It is not picked up. Mark it as shipped instead."]
 
 
+def test_bulk_without_matches_asks_nothing(shop: OrderEnvironment) -> None:
+    result = open_offline_cli(shop.net, "anna").invoke("order", "bulk", "cancel", "--text", "Closed.")
+    assert (result.exit_code, result.stdout) == (0, "Updated 0 orders.\n")
+
+
 def test_only_moving_a_whole_day_closes_it(shop: OrderEnvironment, orders: list[str]) -> None:
     assert update(shop, "move", orders=[orders[0]], new_date=SATURDAY) == [orders[0]]
     assert update(shop, "move", date=FRIDAY, new_date=SATURDAY) == [orders[1]]

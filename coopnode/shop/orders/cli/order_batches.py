@@ -244,6 +244,9 @@ def update_orders(
         close_old_day = query.is_whole_day
     if not yes and not query.orders:
         matches = state.execute(query.to_request(ListOrders, limit=schemas.MAX_BULK_ORDERS + 1))
+        if not matches.orders:  # An empty `orders` would select those that come meanwhile.
+            _print_result(schemas.BulkResult([], [], []))
+            return
         click.confirm(f"Apply '{step}' to {output.pluralize(matches.total, 'order')} (--yes)?", abort=True, err=True)
         query = replace(query, orders=tuple(match.id for match in matches.orders))  # not those that came meanwhile
     update = query.to_request(
