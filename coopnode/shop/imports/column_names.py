@@ -107,6 +107,7 @@ class PriceColumn(Struct, frozen=True):
 def normalize_name(name: str) -> str:
     """Return a column name as lowercase words without accents: "Prix d'achat (HT)" gives "prix d achat ht"."""
     spaced = re.sub(r"(?<=[a-z])(?=[A-Z][a-z])", " ", name[:200]).replace("Mw St", "MwSt")
+    spaced = re.sub(r"(?<=[A-Za-z]) ?#\s*$", " number", spaced)  # "Item #"
     return " ".join(re.findall(r"[^\W\d_]+|\d+", units.normalize_word(spaced)))
 
 

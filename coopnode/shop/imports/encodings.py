@@ -26,6 +26,8 @@ _SAMPLE_BYTES = 1 << 16
 _POLISH = re.compile(r"(?<=[a-zA-Z\xc0-\xff])[\xb3\xb9\xbf\x9f](?=[a-zA-Z\xc0-\xff])")
 # These sets occur together only in Czech and related languages, whose letters read as "ì" and "ø" in Windows-1252.
 _CZECH = re.compile(r"[\x8a\x8e\x9a\x9e]"), re.compile(r"[\xe8\xec\xf8\xf9]")
+# French word endings (crème, chèvre, près), which are no evidence of Czech.
+_FRENCH = re.compile(r"(?<=[a-zA-Z])\xe8(?:(?:[cdglmrstvz]|ch|[bgtv]r)es?|s)\b")
 _NON_ASCII_WORD = re.compile(rb"(?<![0-9A-Za-z\x80-\xff])[0-9A-Za-z]*[\x80-\xff][0-9A-Za-z\x80-\xff]*")
 """A word with a non-ASCII letter. Anchored at word starts to avoid quadratic time."""
 # Words made only of accented letters are misdecoded Cyrillic.
@@ -69,5 +71,5 @@ def _guess_code_page(sample: bytes) -> str:
     text = sample.decode("latin-1")
     if 2 * sum(map(len, _CYRILLIC.findall(text))) > len(_ACCENTED.findall(text)):
         return "cp1251"
-    is_central_european = _POLISH.search(text) or all(pattern.search(text) for pattern in _CZECH)
+    is_central_european = _POLISH.search(text) or all(pattern.search(_FRENCH.sub("", text)) for pattern in _CZECH)
     return "cp1250" if is_central_european else "cp1252"

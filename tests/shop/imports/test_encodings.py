@@ -18,6 +18,8 @@ pytestmark = pytest.mark.quick
         ("sku;title\nA;Crème brûlée, pâté\n", "cp1252"),
         ("sku;title\nA;Śliwki węgierki, żółty ser, połówka\n", "cp1250"),
         ("sku;title\nA;Příbor, žlutý sýr, brambůrky\n", "cp1250"),
+        ("sku;title\nA;Ječmen, šunka\n", "cp1250"),
+        ("sku;title\nA;Crème fraîche, Gruyère, Šljivovica\n", "cp1252"),
         ("sku;title\nA;Cœur de bœuf, ¿qué?, rødgrød\n", "cp1252"),
         ("sku;title\nA;Яблоки сладкие\n", "cp1251"),
         ("sku;title\nA;Яблоки сладкие\n", "utf-8"),
