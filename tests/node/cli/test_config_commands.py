@@ -20,7 +20,8 @@ def test_secret_is_prompted_for_and_never_printed(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
     assert member.invoke("config", "set", "smtp_password", stdin="hunter22\n").exit_code == 0
     assert "hunter22" in (member.home / "config.toml").read_text()
-    for command in (("list",), ("list", "--json"), ("get", "smtp_password")):
+    assert member.invoke("config", "set", "routing_server_url", "https://shop:hunter22@r.example/").exit_code == 0
+    for command in (("list",), ("list", "--json"), ("get", "smtp_password"), ("get", "routing_server_url")):
         output = member.invoke("config", *command).output
         assert "(hidden)" in output
         assert "hunter22" not in output

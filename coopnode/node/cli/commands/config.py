@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 import click
@@ -16,6 +17,7 @@ from coopnode.node.runtime.rpc_schemas import ReloadSettings
 if TYPE_CHECKING:
     from coopnode.common.config import NodeConfig
 
+_URL_PASSWORD = re.compile(r"^(?P<user>\w+://[^/:@]*):[^/]*@")
 HIDDEN = "(hidden)"
 
 
@@ -92,10 +94,13 @@ def _get_value(config: NodeConfig, name: str) -> object:
     from coopnode.common.config import SETTINGS
 
     value = getattr(config, name)
-    return HIDDEN if value and SETTINGS[name].is_secret else value
+    if value and SETTINGS[name].is_secret:
+        return HIDDEN
+    return _URL_PASSWORD.sub(rf"\g<user>:{HIDDEN}@", value) if isinstance(value, str) else value
 
 
 def _format_value(config: NodeConfig, name: str) -> str:
     from coopnode.common.setting_changes import format_setting
 
-    return HIDDEN if _get_value(config, name) is HIDDEN else format_setting(name, getattr(config, name))
+    shown = _get_value(config, name)
+    return format_setting(name, shown) if shown == getattr(config, name) else str(shown)
