@@ -20,7 +20,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import EventBody
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -40,10 +40,15 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
     previous = table.get_order(thread_id)
     is_on_account = payment_status.is_on_account(order)
     customer_id = None if previous is None else previous.customer_id
-    if customer_id is None and is_on_account:
+    is_debt = not is_on_account and _is_debt(tx, context, order, previous)
+    if customer_id is None and (is_on_account or is_debt):
         customer_id = loading.get_customer_id(context, order)
     if customer_id is None:
         return
+    used_minor = _get_used_minor(order)
+    balance_minor = order.balance_due_minor
+    if not is_on_account:  # Only what came from prepaid credit goes back to it.
+        balance_minor = max(balance_minor, -used_minor) if is_debt or used_minor else 0
     is_granted = previous is not None and not previous.is_held and previous.balance_minor != 0
     shipments = payment_status.iter_events(order, OrderEventKind.SHIPMENT)
     shipped_ms = [payment_status.get_shipped_ms(order, event) for event in shipments]
@@ -57,8 +62,8 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
             # Strictly increasing, so that credit goes to orders in the sequence in which they were placed.
             previous.created_at_ms if previous else _get_next_position(tx, context, customer_id),
             int(is_on_account and order.status is OrderStatus.ORDERED and not is_granted),
-            order.balance_due_minor if is_on_account else 0,
-            _get_used_minor(order),
+            balance_minor,
+            used_minor,
             uninvoiced_since_ms,
             json.dumps(list(_iter_open_invoices(order))),
         )
@@ -68,6 +73,19 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
             table.add_collective_order(reference, thread_id)
 
 
+def _is_debt(tx: Transaction, context: NodeContext, order: OrderState, previous: TradeOrderRow | None) -> bool:
+    """Return whether a customer with an account has got goods without paying by the method that they chose."""
+    if not payment_status.have_goods_left(order) or order.is_centrally_billed or order.is_collected:
+        return False
+    is_delivered = any(row.received or row.status is ShipmentStatus.DELIVERED for row in order.shipments)
+    if order.balance_due_minor <= 0 or (payment_status.is_paid_in_person(order) and not is_delivered):
+        return False
+    if previous is not None and previous.balance_minor > 0:  # It outlasts the terms.
+        return True
+    terms = find_order_terms(tx, context, order)
+    return terms is not None and terms.currency == order.currency
+
+
 def grant_credit(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
     """Reserve credit for a placed order, and return False if it has to stay on hold."""
     row = tx.table(TradeAccountTable).get_order(thread_id)
@@ -75,11 +93,18 @@ def grant_credit(tx: Transaction, context: NodeContext, thread_id: bytes, order:
         return True
     if find_order_terms(tx, context, order) is None or loading.get_customer_id(context, order) != row.customer_id:
         return False
-    account = tx.table(TradeAccountTable).get(context.member_id, row.customer_id)
-    if account is None or account.currency != order.currency or row.balance_minor > get_available_minor(tx, account):
+    if not has_credit(tx, context, row.customer_id, order):
         return False
     tx.table(TradeAccountTable).save_order(row._replace(is_held=0))
     return True
+
+
+def has_credit(tx: Transaction, context: NodeContext, customer_id: bytes, order: OrderState) -> bool:
+    """Return whether a customer's available credit covers an order that does not count toward their balance yet."""
+    account = tx.table(TradeAccountTable).get(context.member_id, customer_id)
+    if account is None or account.currency != order.currency:
+        return False
+    return order.balance_due_minor <= get_available_minor(tx, account)
 
 
 def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> EventBody | None:

@@ -29,7 +29,11 @@ from coopnode.protocol.orders.trade_accounts import COMPANY_KEY_BYTES, PRIVATE_F
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import customers as order_customers
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CustomerDetails
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.payments import recording
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption
 
@@ -77,7 +81,23 @@ def save_customer(tx: Transaction, context: NodeContext, request: schemas.SaveCu
     if not details.name or details.name.casefold() in {row.name.casefold() for row in others if row.terms_revision}:
         raise InvalidInputError("Enter a name that no other customer has.").for_field("name")
     accounts.send_terms(mailbox, account._replace(name=details.name, details=json.dumps(msgspec.to_builtins(details))))
+    if details.billing_address:
+        _readdress_orders(tx, context, account, details.billing_address)
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
+
+
+def _readdress_orders(tx: Transaction, context: NodeContext, before: TradeAccountRow, address: PostalAddress) -> None:
+    """Give the account's new billing address to its uninvoiced orders, unless they have one of their own."""
+    from coopnode.shop.orders.staff_orders import correct_customer  # imported on first use to keep startup fast
+
+    replaced = (None, accounts.load_customer_details(before).billing_address)
+    for row in tx.table(TradeAccountTable).list_unfinished_orders(before.customer_id):
+        order = recording.load_sale(tx, context, row.thread_id)
+        is_uninvoiced = not order.invoices or row.uninvoiced_since_ms is not None
+        if is_uninvoiced and loading.load_customer_details(tx, order).billing_address in replaced:
+            correct_customer(
+                tx, context, CorrectCustomer(row.thread_id.hex(), CustomerDetails(billing_address=address))
+            )
 
 
 def _start_company_account(context: NodeContext) -> TradeAccountRow:

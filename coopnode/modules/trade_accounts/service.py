@@ -18,7 +18,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.shop.orders import customer_accounts
+from coopnode.shop.orders import customer_accounts, loading
 from coopnode.shop.orders.customer_accounts import (
     CompanyCustomer,
     CustomerAccounts,
@@ -85,6 +85,10 @@ class _TradeAccounts(CustomerAccounts):
 
     def grant_credit(self, mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
         return balances.grant_credit(mailbox.tx, mailbox.context, thread_id, order)
+
+    def has_credit(self, context: NodeContext, order: OrderState) -> bool:
+        customer_id = loading.get_customer_id(context, order)
+        return customer_id is not None and balances.has_credit(self._tx, context, customer_id, order)
 
     def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
         from coopnode.modules.trade_accounts import monthly_invoices

@@ -109,6 +109,10 @@ class CustomerAccounts:
         """Reserve credit for a sale that was placed on account, and return False if it has to stay on hold."""
         return False
 
+    def has_credit(self, context: NodeContext, order: OrderState) -> bool:
+        """Return whether the customer's available credit covers a sale that was not placed on account."""
+        return False
+
     def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
         """Invoice what a sale's customer was sent in past months, as far as that is possible."""
 

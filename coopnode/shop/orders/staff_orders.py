@@ -89,6 +89,10 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
     thread_id = _enter_order(mailbox, request, repeatable)
     order = operations.load_order(tx, thread_id)
+    # Goods that leave unpaid are credit, whatever the payment method is called.
+    is_debt = request.account and request.is_handed_over and not request.is_paid and not is_on_account(order)
+    if is_debt and not get_accounts(tx).has_credit(context, order):
+        raise _build_credit_error()
 
     def send(kind: OrderEventKind, **data: object) -> None:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
@@ -133,9 +137,7 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
     if order.status is OrderStatus.REJECTED:
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     if is_on_account(order) and not request.is_paid and not get_accounts(tx).is_credit_granted(thread_id):
-        raise InvalidInputError(
-            "This customer has too little credit left. Choose another payment method, or change their terms."
-        ).for_field("account")
+        raise _build_credit_error()
     if not order.number:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
     try:
@@ -145,6 +147,12 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
     except InvalidInputError as error:
         raise error.for_field("discount") from None
     return thread_id
+
+
+def _build_credit_error() -> InvalidInputError:
+    return InvalidInputError(
+        "This customer has too little credit left. Have them pay before they get the goods, or change their terms."
+    ).for_field("account")
 
 
 def _request_quote(

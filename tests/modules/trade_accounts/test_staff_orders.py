@@ -52,13 +52,37 @@ def test_orders_for_an_added_customer_share_a_monthly_invoice(env: OrderEnvironm
     assert ">19.00</cbc:PayableAmount>" in invoice
 
 
-@pytest.mark.parametrize("terms", [{"credit_limit": "9.99"}, {"credit_limit": "100", "status": "suspended"}])
+@pytest.mark.parametrize("terms", [{}, {"credit_limit": "9.99"}, {"credit_limit": "100", "status": "suspended"}])
 def test_customer_without_enough_credit_must_pay(env: OrderEnvironment, terms: dict[str, str]) -> None:
     add_customer(env, **terms)
-    with pytest.raises(InvalidInputError, match="too little credit"):
-        enter_order(env)
+    for method in ("", "pickup"):
+        with pytest.raises(InvalidInputError, match="too little credit"):
+            enter_order(env, payment_method=method)
     assert enter_order(env, is_paid=True)["number"] == "2027-00001"
     assert get_amount(env, "balance") == 0
+
+
+def test_goods_taken_unpaid_count_under_any_payment_method(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="25")
+    first = enter_order(env, payment_method="pickup")
+    later = enter_order(env, payment_method="pickup", is_handed_over=False)
+    assert get_amount(env, "balance") == 1_000
+    env.send_event("anna", later["id"], "shipment", status="delivered")
+    assert get_amount(env, "available") == 500
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="21")
+    assert (get_amount(env, "balance"), get_amount(env, "prepaid")) == (0, 100)
+    env.send_event("anna", first["id"], "receive_return", lines=[[0, 2]])
+    assert (get_amount(env, "balance"), get_amount(env, "prepaid")) == (0, 600)
+
+
+def test_corrected_billing_address_reaches_uninvoiced_orders(env: OrderEnvironment) -> None:
+    env.post.execute("anna", rpc(SaveCustomer), details={"name": NAME, "phone": "0761 123"})
+    set_terms(env, NAME, credit_limit="100", monthly_invoice=True)
+    order = enter_order(env)
+    address = {"name": NAME, "street": "Yard Road 9", "postcode": "79098", "city": "Freiburg", "country": "DE"}
+    env.post.execute("anna", rpc(SaveCustomer), details=DETAILS | {"billing_address": address}, customer=NAME)
+    env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)
+    assert b"Yard Road 9" in load_invoice_file(env, "anna", order["id"])
 
 
 def test_only_an_unpaid_order_uses_prepaid_credit(env: OrderEnvironment) -> None:

@@ -1159,8 +1159,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/modules/trade_accounts/balances.py",
         (
-            " or row.balance_minor > get_available_minor(tx, account)",
-            "",
+            "order.balance_due_minor <= get_available_minor(tx, account)",
+            "True",
             "modules/trade_accounts/test_accounts.py::test_only_one_of_two_racing_orders_gets_the_last_credit",
         ),
     ),
