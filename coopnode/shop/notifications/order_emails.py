@@ -233,7 +233,9 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
         advice = f"{refund} {payment_views.describe_refund_route(order.payment)}"
     elif order.status in _FAILED_STATUSES:
         advice = _describe_acceptance(order)
-    elif not order.payment.awaits_tax and (order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER):
+    elif not (order.payment.awaits_tax or order.payment.awaits_stock) and (
+        order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER
+    ):
         advice = _("Please pay using the details below.")
     elif order.display_status == "ready":
         advice = _("Give your order number when you pick it up.")
@@ -397,8 +399,9 @@ def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator
     method = payment.method
     if method is not None:
         is_settled = payment.status in ("paid", "refund_due", "refunded")
+        is_too_early = payment.awaits_tax or payment.awaits_stock
         # A delivery day can shorten the term, so the due date replaces it.
-        has_no_term = is_settled or payment.awaits_tax or (payment.due_ms and order.side == OrderSide.BUYER)
+        has_no_term = is_settled or is_too_early or (payment.due_ms and order.side == OrderSide.BUYER)
         description = payment_views.describe_payment_method(
             method.name, method.kind, None if has_no_term else method.due_days
         )
@@ -406,6 +409,8 @@ def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator
         yield method.text
     if payment.awaits_tax and order.side == OrderSide.BUYER:
         yield _("Do not pay yet. The shop will add tax and ask you to approve the new total.")
+    elif payment.awaits_stock and payment.status in ("unpaid", "partly_paid") and order.side == OrderSide.BUYER:
+        yield _("Do not pay yet. The shop will tell you the new total.")
     if payment.amount_due is None or payment.is_collected or order.side == OrderSide.SELLER:
         return
     due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))

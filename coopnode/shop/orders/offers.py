@@ -29,6 +29,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
 from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping, RequestBody
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -278,22 +279,29 @@ def has_promised_date(tx: Transaction, order: OrderState) -> bool:
     return offer is not None and bool(offer.delivery_date)
 
 
-def list_shortages(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[Message]:
-    """Return, for the seller, what the stock lacks for an offer that is ordered but not accepted yet."""
-    if order.status is not OrderStatus.ORDERED or not is_negotiated(order) or has_promised_date(tx, order):
-        return []
+def find_short_lines(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> dict[int, Quantity]:
+    """Return, by line, what is in stock for a sale that waits to be accepted, where that is less than was ordered."""
+    if order.status is not OrderStatus.ORDERED or is_group_buy_share(order) or has_promised_date(tx, order):
+        return {}
     terms = SellerTerms(tx, context, context.member_id)
-    messages = []
-    for line in order.lines:
+    short_lines = {}
+    for number, line in enumerate(order.lines):
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
         if available is not None and available < line.ordered and not is_deposit(line.quoted):
-            message = Message(
-                "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
-                available=available,
-                title=line.quoted["title"],
-            )
-            messages.append(message)
-    return messages
+            short_lines[number] = available
+    return short_lines
+
+
+def list_shortages(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[Message]:
+    """Describe `find_short_lines` for the seller."""
+    return [
+        Message(
+            "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
+            available=available,
+            title=order.lines[number].quoted["title"],
+        )
+        for number, available in find_short_lines(tx, context, thread_id, order).items()
+    ]
 
 
 def apply_offer(

@@ -571,6 +571,8 @@ def _check_reminder(tx: Transaction, order: OrderState) -> None:
         raise InvalidInputError("The customer owes nothing on this order.")
     if payment_status.is_held_for_tax(order):
         raise InvalidInputError("This order's total still lacks its tax. Add the rate under Taxes first.")
+    if payment_status.is_held_for_stock(order):
+        raise InvalidInputError("Accept it first.")
     account = identify_account(get_payee_account(order))
     if account and is_suspect_account(tx, order, account):
         raise InvalidInputError(

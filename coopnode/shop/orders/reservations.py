@@ -107,13 +107,25 @@ def reserve_for_quote(
     return expires_at_ms
 
 
-def can_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
+def can_hold(
+    tx: Transaction,
+    context: NodeContext,
+    terms: SellerTerms,
+    thread_id: bytes,
+    order: OrderState,
+    lines: Sequence[QuoteLine] = (),
+) -> bool:
+    """Return whether a placed order may hold its goods, day and discount code, and be accepted without review.
+
+    With *lines*, only these of its goods count.
+    """
     return (
         not guest_limits.is_unsecured(tx, thread_id, order)
         or is_holding(tx, thread_id)
         or (
-            guest_limits.is_within_limit(tx, terms, thread_id, _get_quoted_quantities(order))
+            guest_limits.is_within_limit(
+                tx, terms, thread_id, _sum_quantities_milli(lines) or _get_quoted_quantities(order)
+            )
             and delivery_days.is_within_limit(tx, context, thread_id, order)
             and codes.is_within_limit(tx, thread_id, order)
         )

@@ -6,7 +6,7 @@ incoming message, so they are safe to repeat after a crash.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -19,7 +19,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody, select_fields
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuoteLine, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
@@ -153,11 +153,11 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
     elif not can_hold or joint.require_funds.run_until_result(mailbox.tx, context, order):
         _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
-    elif not (is_near and offers.is_expected_country(terms, order)) and not is_entered_by_seller(order):
+    elif _needs_area_check(terms, order, is_near=is_near):
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
     elif is_late:
         _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
-    elif offers.list_shortages(mailbox.tx, context, thread_id, order):
+    elif offers.is_negotiated(order) and offers.find_short_lines(mailbox.tx, context, thread_id, order):
         _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
     elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
@@ -171,6 +171,26 @@ def _has_missed_cutoff(tx: Transaction, terms: SellerTerms, thread_id: bytes, or
     if not delivery_days.is_past_cutoff(terms, order) or offers.has_promised_date(tx, order):
         return False
     return was_told(order, automatic_texts.CHECKING_DAY) or not delivery_days.is_booked(tx, thread_id, order)
+
+
+def _needs_area_check(terms: SellerTerms, order: OrderState, *, is_near: bool | None) -> bool:
+    return not (is_near and offers.is_expected_country(terms, order)) and not is_entered_by_seller(order)
+
+
+def is_on_hold(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, lines: Sequence[QuoteLine]
+) -> bool:
+    """Return whether a waiting order was held for review, and still would be if it had only these lines."""
+    if was_told(order, *automatic_texts.HOLD_MESSAGES - {automatic_texts.NOT_RESERVED}):
+        return True
+    if not was_told(order, automatic_texts.NOT_RESERVED):
+        return False
+    terms = SellerTerms(tx, context, context.member_id)
+    return (
+        not reservations.can_hold(tx, context, terms, thread_id, order, lines)
+        or bool(joint.require_funds.run_until_result(tx, context, order))
+        or _needs_area_check(terms, order, is_near=customers.is_within_radius(tx, context, order))
+    )
 
 
 def _is_only_commented(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:

@@ -74,6 +74,9 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     awaits_tax: Annotated[bool, describe_field("Whether it is too early to pay, because the total lacks its tax.")] = (
         False
     )
+    awaits_stock: Annotated[bool, describe_field("Whether it is too early to pay, because goods have run short.")] = (
+        False
+    )
     reference: Annotated[str, describe_field("To be quoted with the payment; an ISO 11649 creditor reference.")]
     account: Annotated[BankAccountSchema | None, describe_field("Where to transfer `amount_due`.")]
     url: Annotated[str, describe_field("Where to pay `amount_due` online.")]

@@ -32,7 +32,7 @@ from coopnode.protocol.orders.events import (
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders.automatic_texts import MISSING_TAX, NOT_PAID, TEST_PAYMENT
+from coopnode.shop.orders.automatic_texts import MISSING_TAX, NOT_PAID, RUN_SHORT, TEST_PAYMENT
 from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
 from coopnode.shop.shipping.order_days import get_delivery_day
 
@@ -325,6 +325,19 @@ def is_held_for_tax(order: OrderState) -> bool:
     return is_told and any(get_tax_rate(line.quoted).category is TaxCategory.UNKNOWN for line in order.lines)
 
 
+def is_held_for_stock(order: OrderState) -> bool:
+    """Return whether the seller has announced a shortage, and has yet to say what they can supply."""
+    if order.status is not OrderStatus.ORDERED or order.is_collected:  # A joint payment does not wait for one order.
+        return False
+    comments = iter_events(order, OrderEventKind.COMMENT)
+    return any(event.side is OrderSide.SELLER and event.body.get("text") == RUN_SHORT for event in comments)
+
+
+def is_too_early_to_pay(order: OrderState) -> bool:
+    """Return whether a placed order's total is known to be wrong."""
+    return is_held_for_tax(order) or is_held_for_stock(order)
+
+
 def get_amount_due_minor(order: OrderState) -> int:
     """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
     if get_payment_status(order) not in OPEN_STATUSES or is_negotiating(order):
@@ -364,7 +377,7 @@ def has_test_payment(order: OrderState) -> bool:
 
 def get_link_request(order: OrderState) -> OrderEvent | None:
     """Return the buyer's event that still awaits a payment link, if any."""
-    if get_payment_kind(order) is not PaymentKind.STRIPE or is_held_for_tax(order):
+    if get_payment_kind(order) is not PaymentKind.STRIPE or is_too_early_to_pay(order):
         return None
     *_, last = iter_events(
         order, OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK, OrderEventKind.PAYMENT_LINK

@@ -28,8 +28,7 @@ LINK_DELAY_MS = 30_000
 
 def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
-    awaits_tax = status.is_held_for_tax(order)
-    amount_minor = 0 if awaits_tax else status.get_amount_due_minor(order)
+    amount_minor = 0 if status.is_too_early_to_pay(order) else status.get_amount_due_minor(order)
     due_ms = status.get_due_ms(order)
     method = order.payment_method or {}
     account = get_payee_account(order)
@@ -43,7 +42,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
         method=build_payment_option(method) if method else None,
         due_ms=due_ms,
         amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
-        awaits_tax=awaits_tax,
+        awaits_tax=status.is_held_for_tax(order),
+        awaits_stock=status.is_held_for_stock(order),
         reference=get_payment_reference(order),
         is_collected=order.is_collected,
         account=_build_account(account) if account and amount_minor else None,

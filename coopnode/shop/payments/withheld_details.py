@@ -20,7 +20,11 @@ from coopnode.shop.payments import methods, status
 def send_details(mailbox: MessageBox, order: OrderState) -> bool:
     """Send the details if they are confirmed now and the buyer lacks them, and return whether it did."""
     offer = methods.find_withheld_offer(mailbox.tx, mailbox.context, order)
-    if offer is None or status.get_payment_status(order) not in status.OPEN_STATUSES or status.is_held_for_tax(order):
+    if (
+        offer is None
+        or status.get_payment_status(order) not in status.OPEN_STATUSES
+        or status.is_too_early_to_pay(order)
+    ):
         return False
     lines = [offer.get("url", ""), offer.get("text", "")]
     account = signed_accounts.read_account(offer)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -307,6 +308,15 @@ async def test_lists_offer_to_accept_waiting_orders(anna: AdminSession, orders: 
         assert "until you accept them: 1" in (await anna.get(f"{ORDERS}/{printout}")).text
     done = await anna.post_form(f"{ORDERS}/bulk/accept", order=orders[0], printout="pick-list", list="sku=flour")
     assert done.headers["Location"].startswith(f"{ORDERS}/pick-list?sku=flour")
+
+
+async def test_accept_form_offers_only_what_is_in_stock(anna: AdminSession, orders: list[str]) -> None:
+    await anna.node.perform(rpc(SetStock), sku="flour", quantity_milli=1_000)
+    path = f"{ORDERS}/{orders[0]}"
+    assert 'value="1"' in re.findall('<input id="accept0"[^>]*', (await anna.get(path)).text)[0]
+    refusal = parse_page(await anna.post_form(path, action="accept", side="seller", quantity0="2"), status=400).text
+    assert "left in stock" in refusal
+    assert "remaining on this order" not in refusal
 
 
 async def test_count_below_open_orders_stops_sales_and_leads_to_the_shortage(

@@ -166,6 +166,7 @@ def test_waiting_orders_are_listed_moved_and_cut(shop: OrderEnvironment) -> None
         view = shop.view_order("bert", held["id"])
         assert view["status"] == "ordered"
         assert "have run short" in str(view)
+        assert view["payment"]["amount_due"] is None
     shop.send_event("anna", held["id"], "accept", lines=[[0, 1]])
     cut, rejected = (shop.view_order("bert", order) for order in orders[1:])
     assert (cut["lines"][0]["quantity"], cut["delivery_date"], rejected["status"]) == (1, SATURDAY, "rejected")
@@ -188,6 +189,19 @@ def test_comment_does_not_requote_an_order_that_awaits_the_seller(shop: OrderEnv
     run(shop, SetStock, sku="flour", quantity_milli=1_000)
     shop.send_event("bert", order, "comment", text="Hello")
     assert shop.view_order("anna", order)["status"] == "ordered"
+
+
+def test_shortage_accepts_the_rest_of_orders_that_waited_for_the_missing_goods(shop: OrderEnvironment) -> None:
+    run(shop, SetStock, sku="flour", quantity_milli=8_000)
+    orders = []
+    for _ in range(3):
+        orders.append(shop.buy(("flour", 3), ("salt", 1)))
+        shop.net.clock.tick()
+    assert [shop.view_order("bert", order)["status"] for order in orders] == ["accepted", "ordered", "ordered"]
+    result = run(shop, ReportShortage, sku="flour", available=2)
+    assert (len(result["updated"]), result["skipped"]) == (3, [])
+    views = [shop.view_order("bert", order) for order in orders]
+    assert [[line["supplied"] for line in view["lines"]] for view in views] == [[2, 1], [0, 1], [0, 1]]
 
 
 def test_shortage_changes_stock_only_by_what_is_missing(shop: OrderEnvironment, orders: list[str]) -> None:

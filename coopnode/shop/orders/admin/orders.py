@@ -22,12 +22,15 @@ from coopnode.common.schemas import Json
 from coopnode.node.inventory.lookup import resolve_sku
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
-from coopnode.protocol.decimals import encode_decimal
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
-from coopnode.shop.orders import rpc_schemas, saved_replies
+from coopnode.shop.orders import offers, operations, rpc_schemas, saved_replies
 from coopnode.shop.orders.addresses import read_shipping_address
 from coopnode.shop.orders.admin import staff_orders
 from coopnode.shop.orders.admin.order_query import parse_order_query, read_parameters
@@ -108,6 +111,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.execute(request, rpc_schemas.MarkOrderRead(order, side))
         return response
 
+    async def find_short_lines(order: rpc_schemas.OrderView) -> dict[int, Quantity]:
+        is_waiting = order.side == OrderSide.SELLER and order.status == OrderStatus.ORDERED
+        return await admin.node.read(_load_short_lines, admin.node.context, order.id) if is_waiting else {}
+
     async def load_order(request: web.Request, form: Form) -> PageValues:
         side = form.get("side") or _get_side(request)
         order = await admin.execute(request, rpc_schemas.GetOrder(request.match_info["order"], side))
@@ -120,6 +127,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         }
         return {
             "order": order,
+            "short_lines": await find_short_lines(order),
             "has_customer": order.customer != rpc_schemas.CustomerDetails(),
             "permitted": {kind for kind, action in actions.items() if admin.can(request, *action.list_permissions())},
             "replies": replies,
@@ -148,7 +156,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")
-            errors = FormErrors.of(order_descriptions.describe_action_error(error.code) or error)
+            summary = order_descriptions.describe_action_error(error.code)
+            if error.code == RejectionReason.LIMIT_EXCEEDED and await find_short_lines(view):
+                summary = ""  # The error names the product and its stock.
+            errors = FormErrors.of(summary or error)
             return await page.render(request, form, errors)
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done=ORDER_UPDATED)
 
@@ -189,6 +200,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     erased = flash("erased", "The name and address have been erased.")
     yield operation_route(admin, f"{page.path}/erase", rpc_schemas.EraseCustomerData, page.path, erased, _parse_erasure)
     yield from _create_amendment_routes(admin)
+
+
+def _load_short_lines(tx: Transaction, context: NodeContext, order_id: str) -> dict[int, Quantity]:
+    thread_id = bytes.fromhex(order_id)
+    return offers.find_short_lines(tx, context, thread_id, operations.load_order(tx, thread_id))
 
 
 def _parse_refund(form: Form) -> RefundCardPayment:

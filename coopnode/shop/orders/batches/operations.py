@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
-from msgspec.structs import replace
-
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.inputs import parse_date
@@ -39,7 +37,6 @@ MAX_REASON_BYTES = 500
 """The limit of the `reason` of an event."""
 MAX_MESSAGE_BYTES = 4_000
 _MAX_WARNINGS = 5
-_ON_HOLD = i18n.Message("It is on hold and cannot be supplied in full. Open it to accept a part or reject it.")
 
 
 def update_orders(tx: Transaction, context: NodeContext, request: schemas.UpdateOrders) -> BulkResult:
@@ -125,14 +122,15 @@ def _cut_orders(cuts: Sequence[tuple[BulkSale, OrderRow, Mapping[int, Quantity]]
         return False
     is_short = False
     for sale, row, missing in cuts:
-        if stays_on_hold(sale.order, missing):
-            if missing and _try_step(announce_shortage, sale, row, result, must_tell=True):
-                is_short = True
-                result.skipped.append(replace(result.updated.pop(), reason=_ON_HOLD))
-        elif missing:
-            is_short |= _try_step(partial(remove_missing, missing), sale, row, result, must_tell=True)
-        elif not sale.order.number:
-            _try_step(STEPS[BulkStep.ACCEPT], sale, row, result, must_tell=False)
+        if not missing:
+            if not sale.order.number and not stays_on_hold(sale, missing):
+                _try_step(STEPS[BulkStep.ACCEPT], sale, row, result, must_tell=False)
+        elif _try_step(partial(remove_missing, missing), sale, row, result, must_tell=True):
+            is_short = True
+        elif not sale.order.number:  # It is listed as skipped, but its buyer must know.
+            announced = BulkResult([], [], [])
+            is_short |= _try_step(announce_shortage, sale, row, announced, must_tell=True)
+            result.untold.extend(announced.untold)
     return is_short
 
 

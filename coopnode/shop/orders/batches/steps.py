@@ -20,7 +20,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, descriptions, handlers, operations, seller_automation, sending
 from coopnode.shop.orders.amendments.weights import list_unweighed_lines
-from coopnode.shop.orders.batches.lists import iter_demand, list_open_shipments
+from coopnode.shop.orders.batches.lists import list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.joint import find_joint_payment
@@ -57,26 +57,33 @@ def remove_missing(missing: Mapping[int, Quantity], sale: BulkSale) -> None:
         lines = [[number, encode_decimal(quantity)] for number, quantity in missing.items()]
         sale.send(OrderEventKind.CANCEL, lines=lines, reason=reason, restock=False)
         return
-    rest = [
-        [number, encode_decimal(quantity)]
-        for number, line in enumerate(sale.order.lines)
-        if not is_deposit(line.quoted) and (quantity := line.ordered - missing.get(number, 0))
-    ]
-    if rest:
-        _accept(sale, lines=rest, text=reason if missing else "")
+    if stays_on_hold(sale, missing):
+        raise InvalidInputError("It is on hold and cannot be supplied in full. Open it to accept a part or reject it.")
+    if rest := _get_rest(sale.order, missing):
+        _accept(sale, lines=[[number, encode_decimal(quantity)] for number, quantity in rest.items()], text=reason)
     else:
         sale.send(OrderEventKind.REJECT, reason=reason)
 
 
-def stays_on_hold(order: OrderState, missing: Mapping[int, Quantity]) -> bool:
-    """Return whether an order was held for review, and has goods left that a shortage must not promise."""
-    if order.number or not seller_automation.was_told(order, *automatic_texts.HOLD_MESSAGES):
-        return False
-    return dict(iter_demand(order)) != missing
+def stays_on_hold(sale: BulkSale, missing: Mapping[int, Quantity]) -> bool:
+    """Return whether what is left of a waiting order needs review, so that a shortage must not promise it."""
+    lines = [
+        sale.order.lines[number].quoted | {"quantity": encode_decimal(quantity)}
+        for number, quantity in _get_rest(sale.order, missing).items()
+    ]
+    return bool(lines) and seller_automation.is_on_hold(sale.tx, sale.context, sale.thread_id, sale.order, lines)
+
+
+def _get_rest(order: OrderState, missing: Mapping[int, Quantity]) -> dict[int, Quantity]:
+    return {
+        number: quantity
+        for number, line in enumerate(order.lines)
+        if not is_deposit(line.quoted) and (quantity := line.ordered - missing.get(number, 0))
+    }
 
 
 def announce_shortage(sale: BulkSale) -> None:
-    """Tell the buyer of a held order, once. From then on, only the seller can accept it."""
+    """Tell the buyer of a waiting order, once, so that they do not pay. From then on, only the seller can accept it."""
     for text in (automatic_texts.RUN_SHORT, sale.text):
         if text and not seller_automation.was_told(sale.order, text):
             sale.send(OrderEventKind.COMMENT, text=text)

@@ -271,7 +271,8 @@ def report_shortage(
 ) -> None:
     """Give the AVAILABLE quantity of SKU to the earliest orders, cancel the rest and tell those buyers.
 
-    Waiting orders come last. They are accepted with what is left, or rejected.
+    Waiting orders come last. They are accepted with what is left, or rejected. If the rest would still be on hold, you
+    decide, and the buyer is told not to pay yet.
     """
     quantity = parse_quantity_input(available)
     shortage = _parse_query(criteria).to_request(
