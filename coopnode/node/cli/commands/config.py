@@ -102,5 +102,6 @@ def _get_value(config: NodeConfig, name: str) -> object:
 def _format_value(config: NodeConfig, name: str) -> str:
     from coopnode.common.setting_changes import format_setting
 
+    value = getattr(config, name)
     shown = _get_value(config, name)
-    return format_setting(name, shown) if shown == getattr(config, name) else str(shown)
+    return format_setting(name, value) if shown == value else str(shown)
