@@ -57,7 +57,7 @@ def test_only_selling_price_and_stock_are_suggested(tmp_path: Path, header: str,
 
 def test_number_sign_names_the_sku(tmp_path: Path) -> None:
     path = write_file(tmp_path, "stock.csv", "Item #,Description,Retail\n00101,Claw hammer,$24.99\n00102,Rope,$0.79\n")
-    assert suggest_fields(path) == "sku title price"
+    assert suggest_fields(path) == "sku title? price"
 
 
 @pytest.mark.parametrize(
