@@ -42,10 +42,12 @@ class ForkReport(Struct, omit_defaults=True):
     """The orders that share an order or invoice number, by that number."""
     changed_twice: list[str] = []
     """The orders on which both copies acted."""
+    counted_once: list[str] = []
+    """The orders in which both copies recorded the same money or goods."""
     voided_invoices: dict[str, str] = {}
-    """The numbers of the invoices that a merge voided, each with that of the other copy's invoice."""
+    """The numbers of the invoices that a merge voided, each with that of the invoice that stands."""
     unrecorded_invoices: dict[str, str] = {}
-    """By number, the orders that could not accept an invoice or credit note that the other copy had issued."""
+    """By number, the orders that could not accept an invoice or credit note that one copy had issued."""
     doubtful_records: list[str] = []
     """The SKUs and other catalog keys that this copy changed unconnected, and that the other copy may have missed."""
 
@@ -57,7 +59,8 @@ class ForkReport(Struct, omit_defaults=True):
     @property
     def has_conflicts(self) -> bool:
         """Whether some orders or products need a look."""
-        return bool(self.oversold or self.duplicate_numbers or self.changed_twice or self.doubtful_records)
+        orders = self.duplicate_numbers or self.changed_twice or self.counted_once
+        return bool(orders or self.oversold or self.doubtful_records)
 
     def forget_other_copy(self) -> None:
         """Stop reporting another copy's activity. Its newer backups and the conflicts with it stay reported."""

@@ -8,6 +8,8 @@ ever rendered again. See protocol/spec/orders.md, section 2.2.
 from __future__ import annotations
 
 import zlib
+from collections.abc import Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -18,13 +20,17 @@ from coopnode.node.p2p.messaging.send_receive import decode_stored_message
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.totals import compute_total
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices import files, settings
 from coopnode.shop.invoices.models import DocumentFormat, Invoice
 
 MODEL_KEY = "model"
 MAX_FILE_BYTES = 16 * 1024 * 1024
 """Limit on a decompressed file, since it may come from another node."""
+_DOCUMENT_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
 
 
 def render_private_part(invoice: Invoice) -> dict[str, bytes]:
@@ -44,7 +50,7 @@ def load_file(tx: Transaction, issued: OrderInvoice, key: str) -> bytes:
     return data
 
 
-def unpack_file(private: dict[str, Any], key: str) -> bytes:
+def unpack_file(private: Mapping[str, Any], key: str) -> bytes:
     """Return a file from a private part, or b"" if it is missing, damaged or too large."""
     decompressor = zlib.decompressobj()
     try:
@@ -70,6 +76,41 @@ def load_invoice(tx: Transaction, issued: OrderInvoice) -> Invoice:
     return invoice
 
 
+def unpack_model(private: Mapping[str, Any]) -> Invoice | None:
+    """Return the model of the document in a private part, or None if it is missing or damaged."""
+    try:
+        return msgspec.json.decode(unpack_file(private, MODEL_KEY), type=Invoice)
+    except (msgspec.DecodeError, RecursionError):
+        return None
+
+
+def list_ignored(tx: Transaction, order: OrderState) -> list[OrderInvoice]:
+    """Return the documents that were issued but do not count, because another copy of the shop changed the order.
+
+    They have a total, but no lines.
+    """
+    numbers = {issued.number for issued in (*order.invoices, *order.credit_notes)}
+    ignored = []
+    for event in order.history:
+        is_document = event.side is OrderSide.SELLER and event.kind in _DOCUMENT_EVENTS
+        if not is_document or event.body["number"] in numbers:
+            continue
+        body = event.body
+        issued = OrderInvoice(
+            message_id=event.message.message_id,
+            number=body["number"],
+            issued_ms=body["issued_ms"],
+            lines=(),
+            includes_shipping=False,
+            total=compute_total([]),
+            body=body,
+            credited_invoice=body.get("invoice", ""),
+        )
+        if model := unpack_model(_load_private_part(tx, issued)):
+            ignored.append(replace(issued, total=replace(issued.total, rounding_minor=model.totals.total_minor)))
+    return ignored
+
+
 def find_invoice(tx: Transaction, issued: OrderInvoice) -> Invoice | None:
     """Like `load_invoice`, but return None instead of raising."""
     try:
@@ -86,7 +127,7 @@ def list_retained(tx: Transaction, context: NodeContext, order: OrderState) -> d
     now_ms = context.env.now_ms()
     years = settings.load_invoice_settings(tx).retention_years
     retained = {}
-    for issued in (*order.invoices, *order.credit_notes):
+    for issued in (*order.invoices, *order.credit_notes, *list_ignored(tx, order)):
         year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, context.config.zone).year
         until_ms = int(datetime(year + years + 1, 1, 1, tzinfo=UTC).timestamp()) * 1_000
         if until_ms > now_ms:

@@ -216,6 +216,10 @@ def _find_document(
     documents = builder.list_documents(order)
     numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]
     if not numbers:
+        for issued in archive.list_ignored(tx, order):
+            issued_kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
+            if (issued_kind, issued.number) == (kind, number):
+                return order, kind, number, issued
         label = f"{kind} {truncate_input(number)}".rstrip()
         raise NotFoundError("This order has no document '{name}'.", name=label)
     invoices = {DocumentKind.INVOICE: order.invoices, DocumentKind.CREDIT_NOTE: order.credit_notes}.get(kind, ())

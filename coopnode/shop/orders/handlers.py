@@ -6,9 +6,10 @@ When a guest on this node buys from the node's own member, both sides are local 
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 
 from coopnode.common import features
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.p2p.messaging.send_receive import BranchMessage, MessageBox, MessageHandler, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -361,6 +362,12 @@ def should_resend(message: DirectMessage) -> bool:
     )
 
 
+def _join_branches(mailbox: MessageBox, standing: Sequence[DirectMessage], branch: Sequence[BranchMessage]) -> None:
+    from coopnode.shop.orders import replay  # needed only after a restore
+
+    replay.join_branches(mailbox, standing, branch)
+
+
 HANDLERS = {
     events.ORDER_MESSAGE_KIND: MessageHandler(
         validate_order_message,
@@ -368,6 +375,7 @@ HANDLERS = {
         run_order_tasks,
         should_resend,
         admit_order_message,
+        _join_branches,
     )
 }
 

@@ -7,6 +7,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.invoices import archive
 from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.webhooks.tables.webhooks import WebhookEvent, WebhookTable
@@ -53,14 +54,15 @@ def publish_sale_events(
         event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
         tx.table(WebhookTable).publish(WebhookEvent(event_id, event_type, context.env.now_ms(), thread_id))
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
-            _index_documents(tx, thread_id, order, event.kind)
+            index_documents(tx, thread_id, order)
 
 
-def _index_documents(tx: Transaction, thread_id: bytes, order: OrderState, kind: OrderEventKind) -> None:
-    for issued in order.invoices if kind is OrderEventKind.INVOICE else order.credit_notes:
+def index_documents(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
+    """Add a sale's invoices and credit notes to the list of those issued. Idempotent."""
+    for issued in (*order.invoices, *order.credit_notes, *archive.list_ignored(tx, order)):
         tx.table(IssuedInvoiceTable).add(
             IssuedInvoiceRow(
-                kind=kind.value,
+                kind=issued.body["event"],
                 number=issued.number,
                 thread_id=thread_id,
                 order_number=order.number,

@@ -6,34 +6,22 @@ other copy's stock has already been merged with the catalog, so its sales are re
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread, load_thread
+from coopnode.node.p2p.messaging.send_receive import BranchMessage, MessageBox, MessageThread, load_thread
 from coopnode.node.runtime.backups import hooks
-from coopnode.node.state import fork_report
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.row_copies import copy_message
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
-from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.invoices import issuing, requirements
-from coopnode.shop.orders import handlers, numbering, reservations, sending
+from coopnode.shop.orders import handlers, numbering, replay, reservations
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables import order_rows
-from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.payments.status import is_joint_payment, iter_events
 from coopnode.shop.payments.views import list_transactions
-
-_REPLAYED_PREFIX = "replayed_message/"
-"""Keys in `meta`, followed by a hex ID: another copy's messages whose position was taken, and that were dealt with."""
 
 
 @hooks.merge_orders.implement
@@ -75,13 +63,11 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
         return False
     else:
-        with fork_report.edit_report(tx) as report:
-            report.changed_twice = sorted({*report.changed_twice, thread_id.hex()})
-        if get_party_member_id(theirs.buyer) != get_party_member_id(theirs.seller):
+        replay.report_changed_twice(tx, thread_id)
+        standing = _list_only_ours(mailbox, source.tx, thread_id)
+        if not _can_replay(mailbox, theirs, standing, missing):
             return False  # The other member's copy decides, and they send it by themselves.
-        numbering.advance_counters(tx, theirs)  # for a credit note that the replay may issue
-        _replay_events(mailbox, source.tx, theirs, missing)
-        _report_missing_documents(tx, mailbox.context, thread_id, theirs)
+        _replay_events(mailbox, source.tx, theirs, standing, missing)
     if is_new:
         order_rows.copy_order_rows(tx, source.tx, thread_id)
     if get_party_member_id(theirs.seller) == mailbox.context.member_id:
@@ -92,8 +78,7 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
 
 
 def _has_message(tx: Transaction, message: DirectMessage) -> bool:
-    is_replayed = tx.meta.get(_REPLAYED_PREFIX + message.message_id.hex()) is not None
-    return is_replayed or tx.messages.get(message.message_id) is not None
+    return replay.is_replayed(tx, message) or tx.messages.get(message.message_id) is not None
 
 
 def _verify(context: NodeContext, message: DirectMessage) -> None:
@@ -124,12 +109,12 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
     only_ours = [message for message in our_messages if not _has_message(source.tx, message)]
     only_theirs = [message for message in their_thread.by_author[theirs.seller] if not _has_message(tx, message)]
     if _has_reached(source.tx, only_theirs, buyer_id):
-        return _are_automatic(only_ours)  # The buyer returns theirs, as after a restore.
-    if _has_reached(tx, only_ours, buyer_id) and _are_automatic(only_theirs):
+        return all(map(replay.is_automatic, only_ours))  # The buyer returns theirs, as after a restore.
+    if _has_reached(tx, only_ours, buyer_id) and all(map(replay.is_automatic, only_theirs)):
         # Stock that both copies have deducted goes back on the shelf.
         reservations.record_as_deducted(tx, thread_id, _reduce_without(their_thread, only_theirs), theirs)
         for message in only_theirs:
-            tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+            replay.mark_replayed(tx, message)
         mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
         return True
     return not any(map(handlers.should_resend, (*only_ours, *only_theirs)))
@@ -139,32 +124,49 @@ def _has_reached(tx: Transaction, sent: Sequence[DirectMessage], member_id: byte
     return any(tx.messages.get_receipt(message.message_id, member_id) is not None for message in sent)
 
 
-def _are_automatic(sent: Sequence[DirectMessage]) -> bool:
-    return all(
-        message.body.get("event") == OrderEventKind.ACCEPT or not handlers.should_resend(message) for message in sent
+def _list_only_ours(mailbox: MessageBox, source: Transaction, thread_id: bytes) -> list[DirectMessage]:
+    """Return the messages of an order that this member has written and *source* lacks."""
+    return [
+        message
+        for author, sent in load_thread(mailbox.tx, thread_id).by_author.items()
+        for message in sent
+        if get_party_member_id(author) == mailbox.context.member_id and not _has_message(source, message)
+    ]
+
+
+def _can_replay(
+    mailbox: MessageBox, theirs: OrderState, standing: Sequence[DirectMessage], missing: Sequence[DirectMessage]
+) -> bool:
+    """Return whether our branch is known to stand: no other member is a party, or they have accepted it."""
+    own_id = mailbox.context.member_id
+    others = {get_party_member_id(theirs.buyer), get_party_member_id(theirs.seller)} - {own_id}
+    return all(message.member_id == own_id for message in missing) and all(
+        _has_reached(mailbox.tx, standing[:1], member_id) for member_id in others
     )
 
 
 def _replay_events(
-    mailbox: MessageBox, source: Transaction, theirs: OrderState, missing: Sequence[DirectMessage]
+    mailbox: MessageBox,
+    source: Transaction,
+    theirs: OrderState,
+    standing: Sequence[DirectMessage],
+    missing: Sequence[DirectMessage],
 ) -> None:
-    """Sign the other copy's events again after ours, as far as the order still allows them."""
-    thread_id = theirs.history[0].message.thread_id
+    """Sign the other copy's events again after ours."""
+    if get_party_member_id(theirs.seller) == mailbox.context.member_id:
+        numbering.advance_counters(mailbox.tx, theirs)  # for a credit note that the replay may issue
     rebuilt_ids = _find_rebuilt_transactions(mailbox.tx, theirs)
-    mailbox.paused_threads.add(thread_id)
+    branch = []
     for message in missing:
-        mailbox.tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
-        order = reduce_thread(load_thread(mailbox.tx, thread_id))
         stored = source.messages.get(message.message_id)
-        if order is None or stored is None or not handlers.should_resend(message) or message.message_id in rebuilt_ids:
-            continue
-        side = OrderSide.SELLER if message.author == order.seller else OrderSide.BUYER
-        if message.body["event"] == OrderEventKind.INVOICE and not _is_allowed(order, side, message.body):
-            order = _void_competing_invoices(mailbox, source, order, message)
-        with suppress(ProtocolError):
-            reducer.validate_event(order, side, message.body)
-            private = messages.decode_private_part(message, stored.private)
-            sending.send_event(mailbox, order, side, message.body, private or None)
+        if stored is not None and message.message_id not in rebuilt_ids:
+            branch.append(BranchMessage(message, messages.decode_private_part(message, stored.private)))
+    if branch:
+        thread_id = branch[0].message.thread_id
+        mailbox.paused_threads.add(thread_id)
+        replay.join_branches(mailbox, standing, branch)
+    for message in missing:
+        replay.mark_replayed(mailbox.tx, message)
 
 
 def _find_rebuilt_transactions(tx: Transaction, theirs: OrderState) -> set[bytes]:
@@ -180,58 +182,6 @@ def _find_rebuilt_transactions(tx: Transaction, theirs: OrderState) -> set[bytes
             unmatched.remove(transaction)
             message_ids.add(event.message.message_id)
     return message_ids
-
-
-def _is_allowed(order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:
-    try:
-        reducer.validate_event(order, side, body)
-    except ProtocolError:
-        return False
-    return True
-
-
-def _void_competing_invoices(
-    mailbox: MessageBox, source: Transaction, order: OrderState, invoice: DirectMessage
-) -> OrderState:
-    """Void the invoices that only this copy issued if that makes room for *invoice*, and return the order.
-
-    The buyer holds two invoices for one supply, so the books need both, and a credit note for one of them.
-    """
-    if any(issued.number == invoice.body["number"] for issued in order.invoices):
-        return order
-    credit_notes: list[Json] = []
-    voided = order
-    try:
-        for issued in order.invoices:
-            is_open = issued.open_items or issued.open_shipping
-            if is_open and "collective" not in issued.body and source.messages.get(issued.message_id) is None:
-                fields = issuing.build_full_credit_note(order, issued.number)
-                draft = issuing.draft_invoice(
-                    mailbox.tx, mailbox.context, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields
-                )
-                requirements.require_complete(draft.gaps)
-                body = draft.body | {"number": f"-{len(credit_notes)}"}  # The real numbers are drawn below.
-                voided = reducer.validate_event(voided, OrderSide.SELLER, body)
-                credit_notes.append(fields)
-        reducer.validate_event(voided, OrderSide.SELLER, invoice.body)
-    except (InvalidInputError, ProtocolError):
-        return order
-    for fields in credit_notes:
-        issuing.issue_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
-        order = load_sale(mailbox.tx, mailbox.context, invoice.thread_id)
-        with fork_report.edit_report(mailbox.tx) as report:
-            report.voided_invoices[fields["invoice"]] = invoice.body["number"]
-    return order
-
-
-def _report_missing_documents(tx: Transaction, context: NodeContext, thread_id: bytes, theirs: OrderState) -> None:
-    """Report the other copy's invoices and credit notes that the order did not accept."""
-    ours = load_sale(tx, context, thread_id)
-    totals = {issued.number: issued.total.total_minor for issued in (*ours.invoices, *ours.credit_notes)}
-    with fork_report.edit_report(tx) as report:
-        for issued in (*theirs.invoices, *theirs.credit_notes):
-            if totals.get(issued.number) != issued.total.total_minor:
-                report.unrecorded_invoices[issued.number] = thread_id.hex()
 
 
 def _reduce_without(thread: MessageThread, left_out: Sequence[DirectMessage]) -> OrderState | None:

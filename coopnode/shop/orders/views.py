@@ -18,7 +18,7 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import suspect_threads
+from coopnode.node.state import fork_report, suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import OutboxEntry
@@ -227,6 +227,8 @@ def _iter_warnings(
             "its goods, compare its payments with your bank statement, and warn the other side if something is wrong."
         )
     if side is OrderSide.SELLER:
+        if thread_id.hex() in fork_report.load_report(mailbox.tx).changed_twice:
+            yield Message("Two copies of this shop changed this order: check its history before you refund or ship.")
         yield from offers.list_shortages(mailbox.tx, mailbox.context, thread_id, order)
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):

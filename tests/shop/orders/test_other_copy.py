@@ -28,6 +28,7 @@ from coopnode.shop.invoices.operations import export_document
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.shop.orders import buyer_automation, catalog_versions
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -400,7 +401,7 @@ def test_order_invoiced_by_both_copies_keeps_both_invoices_and_voids_one(market:
     assert "INV-27-00001 was voided with a credit note, and INV-27-00002 stands." in conflicts
 
 
-def test_invoice_that_no_longer_fits_its_order_is_reported(market: OrderEnvironment) -> None:
+def test_invoice_that_no_longer_fits_its_order_is_reported_and_stays_on_file(market: OrderEnvironment) -> None:
     order = invoice_on_lost_copy(market)
     act(market, order, "cancel")
     context = market.net["anna"].context
@@ -410,9 +411,11 @@ def test_invoice_that_no_longer_fits_its_order_is_reported(market: OrderEnvironm
         lost.write(state.account_for_generations, branch, {})
     context.write(context.notice_newer_backup, name, 500)
     merge(market, "lost")
-    assert context.database.read(fork_report.load_report).newer_backups == branch, "so that the holders keep it"
+    assert context.database.read(fork_report.load_report).newer_backups == {}, "nothing is left to add"
+    export = ExportOrderDocument("INV-27-00002", "invoice", "INV-27-00002", format="pdf")
+    assert context.database.read(export_document, context, export).content.startswith(b"%PDF")
     conflicts = market.net["anna"].context.database.read(lambda tx: " ".join(map(str, status.describe_conflicts(tx))))
-    assert f"The other copy issued INV-27-00002, which no longer fits the order 2027-00001 ({order[:8]})" in conflicts
+    assert f"One copy issued INV-27-00002, which no longer fits the order 2027-00001 ({order[:8]})" in conflicts
 
 
 @pytest.mark.parametrize("is_old", [False, True])
@@ -428,6 +431,118 @@ def test_backup_file_is_a_source_and_another_members_directory_is_not(market: Or
             merge(market, source)
     assert merge(market, file, secret=secret).orders == [lost]
     assert get_stock(market)["flour"] == 47
+
+
+# Work that is redone after a restore
+
+Step = tuple[str, dict[str, Any]]
+PAY: Step = ("confirm_payment", {})
+PAY_PART: Step = ("confirm_payment", {"amount_minor": 100})
+PAY_BY_BANK: Step = ("confirm_payment", {"amount_minor": 100, "payment_id": "bank 1"})
+INVOICE: Step = ("invoice", {})
+COMMENT: Step = ("comment", {"text": "Thank you."})
+PARTIAL_RETURN: list[Step] = [
+    PAY,
+    ("shipment", {"lines": [[0, 2]]}),
+    ("receive_return", {"lines": [[0, 1]]}),
+    ("cancel", {"lines": [[0, 1]]}),
+    ("refund", {}),
+]
+
+
+def redo_after_restore(market: OrderEnvironment, site: str, lost: list[Step], redone: list[Step]) -> tuple[str, Any]:
+    """Work on an order before and after a rollback, and join both. Return its ID and its view before the join."""
+    order = market.buy(("flour", 5)) if site == "bert" else sell(market, 5)
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    meet_peers(market)
+    for action, fields in lost:
+        act(market, order, action, **fields)
+    market.net.back_up("anna", "lost")
+    market.net.restore("anna", "image")
+    market.net.get_data_dir("anna").high_water.unlink()
+    start(market, "anna")
+    for action, fields in redone:
+        act(market, order, action, **fields)
+    view = market.view_order("anna", order)
+    meet_peers(market)
+    merge(market, "lost")
+    meet_peers(market)
+    if site == "bert":
+        assert market.view_order("bert", order)["history"] == market.view_order("anna", order)["history"]
+    return order, view
+
+
+@pytest.mark.parametrize("site", ["anna", "bert"])
+@pytest.mark.parametrize(
+    ("lost", "redone"),
+    [
+        ([PAY_PART], [COMMENT, PAY_PART]),
+        ([PAY_PART], [PAY]),
+        ([PAY_BY_BANK], [PAY_PART]),
+        ([PAY_PART], [PAY_BY_BANK]),
+        (PARTIAL_RETURN, PARTIAL_RETURN),
+    ],
+)
+def test_redone_work_counts_once_and_is_reported(
+    market: OrderEnvironment, site: str, lost: list[Step], redone: list[Step]
+) -> None:
+    order, expected = redo_after_restore(market, site, lost, redone)
+    view = market.view_order("anna", order)
+    assert (view["lines"], view["payment"]["status"]) == (expected["lines"], expected["payment"]["status"])
+    assert view["balance_due"] == expected["balance_due"]
+    assert get_stock(market)["flour"] == (47 if lost is PARTIAL_RETURN else 45)
+    report = market.net["anna"].context.database.read(fork_report.load_report)
+    assert report.changed_twice == report.counted_once == [order]
+
+
+@pytest.mark.parametrize("site", ["anna", "bert"])
+@pytest.mark.parametrize(
+    ("lost", "redone"),
+    [
+        ([PAY, INVOICE], [PAY, INVOICE]),
+        ([INVOICE], [COMMENT, INVOICE]),
+        ([INVOICE, ("cancel", {}), ("credit_note", {})], [INVOICE, ("cancel", {}), ("credit_note", {})]),
+    ],
+)
+def test_redone_documents_all_stay_on_file(
+    market: OrderEnvironment, site: str, lost: list[Step], redone: list[Step]
+) -> None:
+    order, expected = redo_after_restore(market, site, lost, redone)
+    context = market.net["anna"].context
+    state = context.database.read(load_order, bytes.fromhex(order))
+    assert state.invoiced_minor == state.total.total_minor
+    assert market.view_order("anna", order)["balance_due"] == expected["balance_due"]
+    for number in ("INV-27-00001", expected["invoices"][0]["number"]):
+        export = ExportOrderDocument(number, "invoice", number, format="pdf")
+        assert context.database.read(export_document, context, export).content.startswith(b"%PDF")
+    assert "conflicting_orders" in list_alerts(market)
+
+
+@pytest.mark.parametrize("site", ["anna", "bert"])
+def test_redone_invoice_may_state_the_tax_again(market: OrderEnvironment, site: str) -> None:
+    untaxed = {name: value for name, value in FLOUR.items() if name != "tax_bp"}
+    market.net.run_operation("anna", rpc(RemoveListing), sku="flour")
+    market.net.run_operation("anna", rpc(AddListing), sku="flour", listing=untaxed, quantity_milli=50_000)
+    steps: list[Step] = [PAY, ("invoice", {"taxes": [{"line": 0, "tax_bp": 700}]})]
+    order, _ = redo_after_restore(market, site, steps, steps)
+    view = market.view_order("anna", order)
+    assert (len(view["invoices"]), len(view["credit_notes"]), view["payment"]["status"]) == (2, 1, "paid")
+
+
+def test_invoice_that_never_reached_the_buyer_is_added(market: OrderEnvironment) -> None:
+    order = market.buy(("flour", 5))
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    act(market, order, "invoice")
+    boot_image(market)
+    meet_peers(market)
+    act(market, order, "comment", text="Thank you.")
+    merge(market, "lost")
+    meet_peers(market)
+    assert [invoice["number"] for invoice in market.view_order("bert", order)["invoices"]] == ["INV-27-00001"]
 
 
 # Two live copies

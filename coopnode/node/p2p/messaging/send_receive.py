@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
 from itertools import takewhile
@@ -73,6 +73,13 @@ class MessageThread(Struct, frozen=True):
         return MessageThread(by_author, next_numbers, first if is_started else None)
 
 
+class BranchMessage(Struct, frozen=True):
+    """A message of ours, written without knowing those that another copy of this shop has added to its thread."""
+
+    message: DirectMessage
+    private: Mapping[str, Any]
+
+
 class MessageHandler(Struct, frozen=True):
     """The callbacks for one kind of direct message, which a feature lists in its manifest.
 
@@ -93,6 +100,8 @@ class MessageHandler(Struct, frozen=True):
     """
     admit: Callable[[MessageBox, DirectMessage], None] = lambda _, __: None
     """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
+    join_branches: Callable[[MessageBox, Sequence[DirectMessage], Sequence[BranchMessage]], None] | None = None
+    """Takes over the resending. Receives our recovered messages in one thread, and those that we wrote instead."""
 
 
 def get_message_owner(kind: str) -> Manifest:
@@ -133,7 +142,10 @@ class MessageBox:
         self._pending_threads: list[tuple[str, bytes]] = []
         self._is_processing = False
         """Set while messages are being received or handled; further handler calls are queued."""
-        self._displaced: list[tuple[DirectMessage, Mapping[str, Any]]] = []
+        self._displaced: defaultdict[bytes, list[BranchMessage]] = defaultdict(list)
+        """By thread, our messages whose numbers were taken by the ones in `_returned`."""
+        self._returned: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
+        """By thread, our own messages that the current batch has brought back."""
         self.recovered_threads: dict[bytes, int] = {}
         """Threads with messages recovered after a restore, mapped to the local sequence number of the first."""
         self.paused_threads: set[bytes] = set()
@@ -381,6 +393,7 @@ class MessageBox:
         if first_received_ms is not None:
             self.recovered_threads.setdefault(message.thread_id, arrival_number)
             if is_own:
+                self._returned[message.thread_id].append(message)
                 suspect_threads.record_recovered_message(tx, message.thread_id, context.env.now_ms())
             # Proved by our signature on the message or on its receipt.
             context.publisher.report_data_loss(tx, context.member_id)
@@ -412,8 +425,8 @@ class MessageBox:
     def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:
         """Delete a message of ours that reused the sequence number of an older one, lost when we restored a backup.
 
-        The deleted message is queued for resending if its handler wants that. Raises ProtocolError (equivocation) if
-        the peer has already acknowledged it.
+        The deleted message is queued for resending. Raises ProtocolError (equivocation) if the peer has already
+        acknowledged it.
         """
         stored = self.tx.messages.get(own_message_id)
         assert stored is not None, "the message occupies this position, so it is stored"
@@ -423,22 +436,45 @@ class MessageBox:
             )
         message = messages.decode_direct_message(stored.data)
         self.tx.messages.delete(own_message_id)
-        if load_message_handler(message.kind).should_resend(message):
-            self._displaced.append((message, messages.decode_private_part(message, stored.private)))
+        private = messages.decode_private_part(message, stored.private)
+        self._displaced[message.thread_id].append(BranchMessage(message, private))
 
     def _resend_displaced(self) -> None:
         """Resend, under new sequence numbers, the messages that reused an old number after we restored a backup."""
-        displaced = self._displaced
-        self._displaced = []
-        for message, private in displaced:
-            self.send(
-                message.kind,
-                message.body,
-                thread_id=message.thread_id,
-                to=message.recipients,
-                seat=get_party_seat(message.author),
-                private=private or None,
-            )
+        for thread_id, displaced in self._displaced.items():
+            displaced.sort(key=lambda entry: entry.message.number)
+            handler = load_message_handler(displaced[0].message.kind)
+            if handler.join_branches is not None:
+                branch = [*displaced, *self._iter_successors(displaced[-1].message)]
+                handler.join_branches(self, self._returned[thread_id], branch)
+                continue
+            for entry in displaced:
+                if handler.should_resend(entry.message):
+                    self.send_again(entry)
+        self._displaced.clear()
+        self._returned.clear()
+
+    def _iter_successors(self, displaced: DirectMessage) -> Iterator[BranchMessage]:
+        """Yield what we wrote after a displaced message. It keeps its numbers, and the peer may have it already."""
+        for data in self.tx.messages.list_thread(displaced.thread_id):
+            message = decode_stored_message(data)
+            is_later = message.number > displaced.number and message.sent_at_ms >= displaced.sent_at_ms
+            if message.author == displaced.author and is_later and message not in self._returned[message.thread_id]:
+                stored = self.tx.messages.get(message.message_id)
+                assert stored is not None, "the thread lists it"
+                yield BranchMessage(message, messages.decode_private_part(message, stored.private))
+
+    def send_again(self, entry: BranchMessage) -> None:
+        """Sign a message of ours again, under the next number. Raises as `send` does."""
+        message = entry.message
+        self.send(
+            message.kind,
+            message.body,
+            thread_id=message.thread_id,
+            to=message.recipients,
+            seat=get_party_seat(message.author),
+            private=entry.private or None,
+        )
 
     # Recovery
 

@@ -191,8 +191,6 @@ def _compare_catalog(tx: Transaction, source: Transaction, head: SignedHead) -> 
 
 def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:
     """Stop reporting another copy if *source* is that copy, rather than an old backup."""
-    if fork_report.load_report(tx).unrecorded_invoices:
-        return  # Only that copy has them, so the holders must keep its branch until the owner dismisses it.
     saved = state.load_state(source)
     sizes = saved.known_sizes
     state.account_for_generations(tx, sizes, saved.proofs)  # a holder may not have shown them yet

@@ -170,6 +170,12 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
             "Both copies changed the orders {orders}. Check their history and the stock of their products.",
             orders=orders,
         )
+    if report.counted_once:
+        yield Message(
+            "Both copies recorded the same money or goods in the orders {orders}. It counts once: if it really "
+            "happened twice, record it again.",
+            orders=_name_orders(tx, report.counted_once),
+        )
     for voided, other in report.voided_invoices.items():
         yield Message(
             "Both copies invoiced the same goods. {voided} was voided with a credit note, and {other} stands.",
@@ -178,8 +184,8 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
         )
     for number, order_id in report.unrecorded_invoices.items():
         yield Message(
-            "The other copy issued {number}, which no longer fits the order {order} and was not added. Get it from "
-            "that copy or the buyer, and correct your books.",
+            "One copy issued {number}, which no longer fits the order {order}. It stays on file: correct your books, "
+            "and tell the buyer.",
             number=number,
             order=_name_orders(tx, [order_id]),
         )
