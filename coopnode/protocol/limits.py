@@ -121,6 +121,7 @@ NAME_RESERVATION_MS = 365 * 86_400_000
 MAX_PREDECESSORS = 64
 MAX_BLOCK_ACTIONS = 64
 MAX_INVITATION_USES = 100
+ADMISSION_GRACE_MS = 90 * 86_400_000  # Longer than it takes to go on without absent tellers.
 MAX_ATTESTED_NON_MEMBERS = 16
 SLOT_TIMEOUT_MS = 3_000  # For the first slot after a finalized block; doubles with each further slot.
 MAX_SLOT_TIMEOUT_MS = 60_000

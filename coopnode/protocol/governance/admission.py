@@ -14,7 +14,7 @@ from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.blocks import resolve_identities
 from coopnode.protocol.governance.invitation import has_proof
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER, AttestationEntry, CoopState, MemberEntry
-from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS
+from coopnode.protocol.limits import ADMISSION_GRACE_MS, MAX_ATTESTED_NON_MEMBERS
 
 PROOF_SINCE_VERSION = 2
 """The rules version from which an admission needs the proof of its invitation's secret."""
@@ -58,13 +58,24 @@ def check_invitation(
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the application refers to a different invitation")
     if invitation.fields.get("revoked"):
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has been revoked")
-    if state.time_ms > invitation.fields["until_ms"]:
+    until_ms = invitation.fields["until_ms"]
+    is_timely = application.revision // 1_000 <= until_ms
+    if state.time_ms > (get_last_admission_ms(invitation, state) if is_timely else until_ms):
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has expired")
     if state.invitation_uses.get(invitation.slot, 0) >= invitation.fields["uses"]:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has no uses left")
     if state.rules_version >= PROOF_SINCE_VERSION:
         check_proof(invitation, application, state)
     return invitation
+
+
+def get_last_admission_ms(invitation: statements.SignedStatement, state: CoopState) -> int:
+    """Return the latest time of a block that admits someone who applied before the invitation expired.
+
+    Since rules version 2, an application outlasts a stall. Applicants can backdate theirs, so the node that receives
+    one also checks the expiry by its own clock.
+    """
+    return int(invitation.fields["until_ms"]) + (ADMISSION_GRACE_MS if state.rules_version >= 2 else 0)
 
 
 def check_proof(

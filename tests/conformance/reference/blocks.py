@@ -94,7 +94,9 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     state.verify(invitation)
     used = state.uses.get(invitation["slot_id"], 0)
     require(application["invitation"] == invitation["slot_id"], "invitation_void")
-    require(state.time_ms <= invitation["until_ms"] and used < invitation["uses"], "invitation_void")
+    has_grace = state.get_number("rules_version") >= 2 and application["revision"] // 1000 <= invitation["until_ms"]
+    last_ms = invitation["until_ms"] + (90 * 86_400_000 if has_grace else 0)
+    require(state.time_ms <= last_ms and used < invitation["uses"], "invitation_void")
     require(not invitation.get("revoked"), "invitation_void")
     if state.get_number("rules_version") >= 2:
         require(state.probations.get(invitation["member"], [None, 1])[1] > 0, "invitation_void")

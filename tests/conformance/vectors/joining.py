@@ -99,9 +99,9 @@ def build_application_vectors() -> list[Vector]:
     def prove(name: str) -> bytes:
         return sign_proof(secret, coop.coop_id, make_member_id(name))
 
-    def apply(name: str = "jane", **changes: Any) -> bytes:
+    def apply(name: str = "jane", at_ms: int = 0, **changes: Any) -> bytes:
         fields = {"invitation": get_slot(invite()), "name": name.title(), "log": [make_identity(name), prove(name)]}
-        return coop.sign_statement("application", name, fields | changes)
+        return coop.sign_statement("application", name, fields | changes, revision=at_ms * 1_000 + 1)
 
     jane = make_identity("jane")
     fork = [make_key_change("jane", jane, "jane rotation 1", epoch=epoch) for epoch in (1, 2)]
@@ -109,6 +109,7 @@ def build_application_vectors() -> list[Vector]:
     other_coop = sign_proof(secret, bytes(32), make_member_id("jane"))
     by_stranger = invite("kurt")
     void = "invitation_void"
+    oldest_ms = until_ms - 90 * DAY_MS
     cases = [
         ("application", "in the invitation's last millisecond", "ok", invite(), apply()),
         ("associate", "to trade without a vote", "ok", invite(), apply(associate=True)),
@@ -118,7 +119,9 @@ def build_application_vectors() -> list[Vector]:
         ("another secret", "it does not yield the nonce", void, invite(), apply(log=[jane, other_secret])),
         ("another co-op", "the proof is bound to one", void, invite(), apply(log=[jane, other_coop])),
         ("another invitation", "the statement slot differs", void, invite("bert"), apply()),
-        ("expired", "by one millisecond", void, invite(until_ms=until_ms - 1), apply()),
+        ("expired", "by one millisecond", void, invite(until_ms=until_ms - 1), apply(at_ms=until_ms)),
+        ("stalled", "applied in time", "ok", invite(until_ms=oldest_ms), apply(at_ms=oldest_ms)),
+        ("stalled too long", "by one millisecond", void, invite(until_ms=oldest_ms - 1), apply(at_ms=oldest_ms - 1)),
         ("revoked", "by its author", void, invite(revoked=True), apply()),
         ("invited by a stranger", "who is no member", void, by_stranger, apply(invitation=get_slot(by_stranger))),
         ("no identity", "the log has only the proof", "unknown_author", invite(), apply(log=[prove("jane")])),

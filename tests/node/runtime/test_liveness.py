@@ -195,7 +195,7 @@ def test_applicant_is_told_the_obstacle(
 
     context.write(apply)
     assert get_codes(context.database.read(liveness.build_report, context, None)) == ["admission_unknown"]
-    for minutes, expected in zip((0, 1, 24 * 60), codes, strict=True):
+    for minutes, expected in zip((0, 24 * 60 + 1, 90 * 24 * 60), codes, strict=True):
         net.clock.tick(minutes)
         assert get_codes(get_report(net, "bert", connected=())) == [expected]
 

@@ -155,6 +155,15 @@ def test_invitation_is_valid_until_it_expires() -> None:
         harness.advance_clock(ms=1).commit_block(action)
 
 
+def test_timely_application_outlasts_its_invitation_since_version_2() -> None:
+    harness = make_coop(1, rules_version=2)
+    action = harness.make_admit_action(APPLICANT, harness.make_invitation(days=3))
+    harness.advance_clock(days=93)
+    assert harness.validate_block(harness.make_block(action)).is_member(APPLICANT.member_id)
+    with raises_rejection(RejectionReason.INVITATION_VOID):
+        harness.advance_clock(ms=1).commit_block(action)
+
+
 def test_invitation_use_limit_applies_within_and_across_blocks() -> None:
     harness = make_coop(1)
     twice = harness.make_invitation(uses=2)

@@ -111,7 +111,10 @@ def revoke_open_invitations(tx: Transaction, context: NodeContext) -> None:
 def _load_own_invitations(tx: Transaction, context: NodeContext) -> list[statements.SignedStatement]:
     invitations = tx.gossip_items.list_statements(statements.INVITATION.encode())
     now_ms = context.env.now_ms()
-    return [item for item in invitations if item.member_id == context.member_id and item.fields["until_ms"] >= now_ms]
+    # An expired invitation still admits those who applied in time, so it must remain revocable.
+    in_use = {item.fields["invitation"] for item in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
+    own = (item for item in invitations if item.member_id == context.member_id)
+    return [item for item in own if item.fields["until_ms"] >= now_ms or item.slot in in_use]
 
 
 def _get_invitation_id(statement: statements.SignedStatement) -> str:

@@ -148,11 +148,18 @@ def describe_unconfirmed_stall(since_ms: int) -> models.LivenessFinding:
 def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> models.LivenessFinding:
     """Tell an applicant that the tellers are overdue."""
     text = Message(
-        "Your admission has been waiting since {time:datetime}: ask the member who invited you to check "
-        "`coopnode status`.",
+        "Your admission has been waiting since {time:datetime}, probably for a member who is offline: keep this node "
+        "running, and ask the member who invited you.",
         time=since_ms,
     )
     return models.LivenessFinding("admission_stalled", "error", text, _describe_quorum(quorum, total))
+
+
+def describe_waiting_applicants(applicants: Sequence[NamedMember]) -> models.LivenessFinding:
+    """Tell a member who cannot join because of a stall."""
+    text = Message("{names} cannot join or sell until decisions resume: let them know.", names=join_names(applicants))
+    advice = Message("Under rules version 1, they need a new invitation if theirs expires meanwhile.")
+    return models.LivenessFinding("applicants_waiting", "note", text, advice)
 
 
 def describe_departure(coop_name: str) -> models.LivenessFinding:
@@ -184,7 +191,7 @@ def describe_admission(obstacle: models.AdmissionObstacle, *, is_running: bool) 
                 "member who invited you."
             )
         case "tellers":
-            text = Message("Your application is being recorded, which usually takes seconds.")
+            text = Message("Your application is being recorded, which takes seconds if enough members are online.")
     return models.LivenessFinding(f"admission_{obstacle}", "note", text, advice)
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
+from coopnode.common.confusables import clean_name
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.rpc_schemas import NamedMember
 from coopnode.node.governance.operator_alerts import is_key_refused
@@ -40,6 +41,7 @@ from coopnode.protocol.governance import (
     statements,
     versions,
 )
+from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.reconvene import get_rule
 from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.governance.state import CoopState
@@ -112,6 +114,8 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
         stall = models.DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
     summary = list(findings.describe_liveness(tellers, reconvene, stall, _name_members(tx, context, state.tellers)))
+    if stall is not None and (applicants := _list_admissible_applicants(validation)):
+        summary.append(findings.describe_waiting_applicants(applicants))
     if restored := _find_restored_tellers(validation):
         summary.append(findings.describe_restored_tellers(_name_members(tx, context, restored)))
     if clocks.lead_minutes and not clocks.is_outvoted:
@@ -324,12 +328,22 @@ def build_next_state(validation: ValidationContext) -> CoopState:
     )
 
 
+def _select_next_actions(validation: ValidationContext) -> list[Action]:
+    """Return the actions that a block which is proposed now could include, apart from counts and evidence."""
+    candidates = mempool.iter_candidate_actions(validation, evidence=(), get_count_actions=tuple)
+    return mempool.select_actions(build_next_state(validation), candidates, validation.coop.build_block_context())
+
+
+def _list_admissible_applicants(validation: ValidationContext) -> list[NamedMember]:
+    """Return the applicants who lack only a block."""
+    admissions = (action for action in _select_next_actions(validation) if action["kind"] == "admit")
+    applications = (statements.decode_statement(action["application"]) for action in admissions)
+    return [NamedMember(item.member_id.hex(), clean_name(item.fields["name"])) for item in applications]
+
+
 def _iter_action_times_ms(validation: ValidationContext) -> Iterator[int]:
     """Yield, for each action that the next block could include, when the last of its statements arrived."""
-    candidates = mempool.iter_candidate_actions(validation, evidence=(), get_count_actions=tuple)
-    for action in mempool.select_actions(
-        build_next_state(validation), candidates, validation.coop.build_block_context()
-    ):
+    for action in _select_next_actions(validation):
         signed = (*iter_included_statements(action), *action.get("log", ()))
         items = (validation.tx.gossip_items.get_by_id(get_object_id(data)) for data in signed)
         yield max((item.received_ms for item in items if item is not None), default=validation.now_ms)

@@ -135,12 +135,19 @@ def create_application_route(node: NodeRuntime) -> web.RouteDef:
             body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
             invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
             # The sender is anonymous and has no quota, so this must not be a way to submit other statements.
-            statements.decode_statement_as(invitation, statements.INVITATION)
-            statements.decode_statement_as(application, statements.APPLICATION)
+            until_ms = statements.decode_statement_as(invitation, statements.INVITATION).fields["until_ms"]
+            slot = statements.decode_statement_as(application, statements.APPLICATION).slot
         except ProtocolError as error:
             raise InvalidInputError(
                 "Invalid application: {detail}.", detail=error.detail, code=error.reason.value
             ) from error
+        # Blocks go by the application's own date, so only the node that first receives it can tell that it is late.
+        is_waiting = await node.read(lambda tx: tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot) is not None)
+        if node.context.env.now_ms() > until_ms and not is_waiting:
+            raise NodeError(
+                "Your invitation is no longer valid: ask a member for a new one.",
+                code=RejectionReason.INVITATION_VOID.value,
+            )
         invitation_result, application_result = await node.ingest_items(
             [(ItemKind.STATEMENT, statement) for statement in (invitation, application)], None
         )

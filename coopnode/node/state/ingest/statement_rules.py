@@ -125,7 +125,8 @@ def check_author(statement: SignedStatement, state: CoopState) -> None:
 
 def _validate_invitation(invitation: SignedStatement, validation: ValidationContext) -> bytes:
     used = validation.state.invitation_uses.get(invitation.slot, 0)
-    if validation.state.time_ms > invitation.fields["until_ms"] or used >= invitation.fields["uses"]:
+    is_expired = validation.state.time_ms > admission.get_last_admission_ms(invitation, validation.state)
+    if is_expired or used >= invitation.fields["uses"]:
         raise ProtocolError(RejectionReason.SUPERSEDED, "the invitation has expired or has been used up")
     return invitation.kind.encode()
 

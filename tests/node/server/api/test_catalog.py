@@ -26,6 +26,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
@@ -334,6 +335,26 @@ async def test_oversized_or_malformed_body_is_rejected(solo_node: RunningNode) -
     oversized = b"x" * (request_bodies.MAX_BODY_BYTES + 1)
     assert_problem(await post_application(solo_node, oversized, "application/msgpack"), 413, "too_large")
     assert_problem(await post_application(solo_node, b"\xc1", "application/msgpack"), 400, "malformed")
+
+
+async def test_backdated_application_is_refused_once_its_invitation_has_expired(solo_node: RunningNode) -> None:
+    context = solo_node.node.context
+    fields = {"nonce": bytes(16), "until_ms": context.env.now_ms() - 1, "uses": 1}
+    await solo_node.node.write(lambda tx: context.sign_statement(tx, statements.INVITATION, fields))
+    stored = await solo_node.node.read(lambda tx: tx.gossip_items.list_statements(b"invitation"))
+    invitation = next(item for item in stored if item.fields["nonce"] == fields["nonce"])
+    application = statements.sign_statement(
+        statements.APPLICATION,
+        member_id=bytes(20),
+        epoch=0,
+        revision=1,
+        coop_id=context.require_coop().coop_id,
+        seed=bytes(32),
+        fields={"invitation": invitation.slot, "name": "Dairy", "log": context.keys.identity_log},
+    )
+    body = encode([invitation.signed.to_bytes(), application.signed.to_bytes()])
+    response = await post_application(solo_node, body, "application/msgpack")
+    assert "no longer valid" in response.text
 
 
 async def test_applications_reject_cross_site_content_types(solo_node: RunningNode) -> None:

@@ -13,6 +13,7 @@ from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.messaging.addresses_and_relays import list_shareable_urls
 from coopnode.node.runtime.liveness import report as liveness_report
+from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.reconvening import NAMES, call_reconvene
@@ -455,3 +456,34 @@ def test_ballot_outlasts_a_new_key_while_the_count_waits(net: InMemoryCoop, minu
     outcome = state.outcomes[bytes.fromhex(poll_id)]
     assert (outcome.result, outcome.voters) == ("passed", 3)
     assert state.members[net["cora"].member_id].epoch > 0
+
+
+def test_application_outlasts_a_holiday_although_the_other_nodes_are_off_at_night(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    defaults = {name: parameters.get_int_parameter({}, name) for name in PERIODS}
+    set_initial_policy(monkeypatch, {**defaults, "rules_version": 2})
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    applicant = net.create_member("dora")
+    net.join("dora", net.create_invitation("anna", days=14), via="anna")
+    net.stop("dora")
+    anna_id = net["anna"].member_id
+    stalled_since = set()
+    for _day in range(24):
+        for name in NAMES[:2]:
+            net.stop(name)
+        net.clock.tick(16 * 60)
+        for name in NAMES[:2]:
+            net.start(name)
+        sync_all(net)
+        for _hours in range(2):
+            net.clock.tick(4 * 60)
+            net.run_checks()
+        context = net["bert"].context
+        report = context.database.read(liveness_report.build_report, context, [anna_id])
+        if report.stall is not None:
+            stalled_since.add(report.stall.since_ms)
+            assert any("dora cannot join" in str(finding.text) for finding in report.findings)
+    assert len(stalled_since) == 1
+    assert get_coop_state(net).is_member(applicant.member_id)
