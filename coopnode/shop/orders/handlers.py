@@ -6,10 +6,9 @@ When a guest on this node buys from the node's own member, both sides are local 
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
 
 from coopnode.common import features
-from coopnode.node.p2p.messaging.send_receive import BranchMessage, MessageBox, MessageHandler, load_thread
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -18,7 +17,6 @@ from coopnode.protocol.governance import versions
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, get_party_seat, is_guest_party
 from coopnode.protocol.orders import events, invoices
-from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -35,6 +33,7 @@ from coopnode.shop.orders import (
     loading,
     notifications,
     numbering,
+    replay,
     reservations,
     seller_automation,
     treasury_reporting,
@@ -56,7 +55,6 @@ GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
 """Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
-_DERIVED_EVENTS = (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.CONFIRM_FUNDS, OrderEventKind.PAYMENT_RECEIPT)
 
 
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
@@ -348,34 +346,14 @@ def run_order_tasks(mailbox: MessageBox) -> None:
             handle_order_thread(mailbox, deferred.thread_id)
 
 
-def should_resend(message: DirectMessage) -> bool:
-    """Return whether to send an order message again after a restore from backup.
-
-    Quotes and other automatic messages are not resent, because the node generates them again.
-    """
-    body = message.body
-    return (
-        (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
-        and body.get("event") not in _DERIVED_EVENTS
-        and not str(body.get("payment_id")).startswith(RECEIPT_ID_PREFIX)
-        and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
-    )
-
-
-def _join_branches(mailbox: MessageBox, standing: Sequence[DirectMessage], branch: Sequence[BranchMessage]) -> None:
-    from coopnode.shop.orders import replay  # needed only after a restore
-
-    replay.join_branches(mailbox, standing, branch)
-
-
 HANDLERS = {
     events.ORDER_MESSAGE_KIND: MessageHandler(
         validate_order_message,
         handle_order_thread,
         run_order_tasks,
-        should_resend,
+        replay.should_resend,
         admit_order_message,
-        _join_branches,
+        replay.join_branches,
     )
 }
 

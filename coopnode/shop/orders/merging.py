@@ -17,7 +17,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.shop.orders import handlers, numbering, replay, reservations
+from coopnode.shop.orders import numbering, replay, reservations
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables import order_rows
 from coopnode.shop.payments.status import is_joint_payment, iter_events
@@ -117,7 +117,7 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
             replay.mark_replayed(tx, message)
         mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
         return True
-    return not any(map(handlers.should_resend, (*only_ours, *only_theirs)))
+    return not any(map(replay.should_resend, (*only_ours, *only_theirs)))
 
 
 def _has_reached(tx: Transaction, sent: Sequence[DirectMessage], member_id: bytes) -> bool:

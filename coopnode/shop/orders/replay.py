@@ -20,12 +20,12 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import payments, reducer
 from coopnode.protocol.orders.bodies import omit_fields, select_fields
+from coopnode.protocol.orders.collecting import RECEIPT_ID_PREFIX
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices import archive, issuing, requirements
-from coopnode.shop.orders import integration_events, numbering, sending
-from coopnode.shop.orders.handlers import should_resend
+from coopnode.shop.orders import automatic_texts, integration_events, numbering, sending
 from coopnode.shop.orders.loading import reduce_thread
 
 _REPLAYED_PREFIX = "replayed_message/"
@@ -39,6 +39,7 @@ _GOODS_EVENTS = (
     OrderEventKind.RECEIVE_RETURN,
 )
 _DOCUMENT_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
+_DERIVED_EVENTS = (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.CONFIRM_FUNDS, OrderEventKind.PAYMENT_RECEIPT)
 _DESCRIPTIVE_FIELDS = ("text", "reason", "method", "paid_ms", "payment_id", "shipped_ms", "eta_ms", "restock")
 """What a person may enter differently when they record the same thing again."""
 
@@ -51,6 +52,20 @@ def is_replayed(tx: Transaction, message: DirectMessage) -> bool:
 def mark_replayed(tx: Transaction, message: DirectMessage) -> None:
     """Record that a message must not be signed again."""
     tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+
+
+def should_resend(message: DirectMessage) -> bool:
+    """Return whether to send an order message again after a restore from backup.
+
+    Quotes and other automatic messages are not resent, because the node generates them again.
+    """
+    body = message.body
+    return (
+        (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
+        and body.get("event") not in _DERIVED_EVENTS
+        and not str(body.get("payment_id")).startswith(RECEIPT_ID_PREFIX)
+        and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
+    )
 
 
 def is_automatic(message: DirectMessage) -> bool:
