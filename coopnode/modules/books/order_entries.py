@@ -24,8 +24,6 @@ from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
 from coopnode.shop.payments import status
 
-_METHODS = {"pickup": "cash", "door": "cash", "invoice": "transfer", "bank transfer": "transfer", "": "other"}
-
 
 def iter_entries(
     tx: Transaction, order: OrderState, base: LedgerEntry, dates: Mapping[bytes, list[DatedQuantity]], zone: tzinfo
@@ -73,7 +71,6 @@ def _build_payment(order: OrderState, event: OrderEvent, base: LedgerEntry, zone
     is_refund = event.kind is OrderEventKind.REFUND
     day = to_entered_date(body.get("paid_ms", base.sent_ms), zone)
     chosen = status.get_method_kind(order.payment_method) if order.payment_method else ""
-    method = " ".join(body.get("method", chosen).lower().split())
     return replace(
         base,
         type="refund" if is_refund else "payment",
@@ -81,7 +78,7 @@ def _build_payment(order: OrderState, event: OrderEvent, base: LedgerEntry, zone
         document_day=day,
         currency=body.get("currency", order.currency),
         paid_minor=-body["amount_minor"] if is_refund else body["amount_minor"],
-        payment_method=_METHODS.get(method, method),
+        payment_method=status.resolve_method(body.get("method", ""), chosen) or "other",
         payment_id=body.get("payment_id", ""),
     )
 

@@ -97,7 +97,7 @@ class ShopBooks:
             kind = "credit_top_up" if row.amount_minor > 0 else "credit_repayment"
             entry = LedgerEntry(f"{key} {counts[key]}", kind, day, day, row.currency, row.recorded_ms)
             entry = replace(entry, party=row.customer_name, payment_id=row.reference)
-            yield replace(entry, paid_minor=row.amount_minor, payment_method="transfer")
+            yield replace(entry, paid_minor=row.amount_minor, payment_method=row.method or "transfer")
 
     def _iter_order_entries(self) -> Iterator[LedgerEntry]:
         tx = self._tx

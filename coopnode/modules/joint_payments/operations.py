@@ -172,9 +172,11 @@ def _record(
     require_recovered(mailbox)
     payment = orders.load_order(mailbox.tx, payment_id)
     orders.check_version(payment, request.expected_version)
-    chosen: str = "cash" if status.is_paid_in_person(payment) else status.get_method_kind(payment.payment_method or {})
+    chosen: str = status.get_method_kind(payment.payment_method or {})
+    if kind is OrderEventKind.REFUND:
+        chosen = status.get_manual_method(payment) or chosen
     chosen = next((row.method for row in list_transactions(payment) if row.amount.currency == foreign_currency), chosen)
-    method = request.method or ("transfer" if chosen == "invoice" else chosen)
+    method = status.resolve_method(request.method, chosen)
     if method not in schemas.MANUAL_METHODS:
         choices = ", ".join(schemas.MANUAL_METHODS)
         raise InvalidInputError("Say how the money moved: {choices}.", choices=choices).for_field("method")

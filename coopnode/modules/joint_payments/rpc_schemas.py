@@ -16,7 +16,7 @@ from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
 from coopnode.shop.payments.schemas import JointPaymentSchema
 
 PAGE_SIZE = 50
-MANUAL_METHODS = ("transfer", "cash", "check", "link")
+MANUAL_METHODS = ("transfer", "cash", "card", "check", "link")
 _Day = Annotated[str, Option("When the money moved, such as 2027-01-31. Default: today.")]
 
 

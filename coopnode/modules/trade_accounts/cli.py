@@ -13,9 +13,13 @@ from coopnode.node.cli.context import CliContext, F, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.shop.orders.addresses import format_address_line
 from coopnode.shop.orders.cli.order import customer_options, parse_customer_options
+from coopnode.shop.payments.schemas import MANUAL_METHODS, ManualMethod
 
 _note_option = click.option("--note", default="", help="A message to the customer.")
 _date_option = click.option("--date", default="", metavar="YYYY-MM-DD", help="When the money moved. Default: today.")
+_method_option = click.option(
+    "--method", type=click.Choice(MANUAL_METHODS), default="transfer", show_default=True, help="How the money moved."
+)
 _reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")
 
 
@@ -109,9 +113,12 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 @click.argument("amount")
 @_reference_option
 @_date_option
-def top_up(state: CliContext, name: str, amount: str, *, reference: str, date: str) -> None:
+@_method_option
+def top_up(state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    _print_customer(state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference, date=date)))
+    _print_customer(
+        state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference, date=date, method=method))
+    )
 
 
 @add_command(customer, "pay-back", '"Corner Cafe" 120.50')
@@ -119,9 +126,10 @@ def top_up(state: CliContext, name: str, amount: str, *, reference: str, date: s
 @click.argument("amount")
 @_reference_option
 @_date_option
-def pay_back(state: CliContext, name: str, amount: str, *, reference: str, date: str) -> None:
+@_method_option
+def pay_back(state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod) -> None:
     """Record that you have paid back unused prepaid credit."""
-    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference, date=date)
+    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference, date=date, method=method)
     _print_customer(state.execute(request))
 
 

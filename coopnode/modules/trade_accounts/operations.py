@@ -218,6 +218,8 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
     fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
+    if request.method:
+        fields["method"] = request.method
     now_ms = context.env.now_ms()
     if (paid_ms := parse_payment_time(request.date, now_ms, context.config.zone)) != now_ms:
         fields["revision"] = to_entered_ms(paid_ms, context.config.zone)

@@ -13,6 +13,7 @@ from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.payments.schemas import ManualMethod
 
 
 class OpenInvoice(Struct):
@@ -206,6 +207,8 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
     """The number of entries that the user saw. It keeps a form that is sent twice from being recorded twice."""
     date: str = ""
     """When the money moved, as YYYY-MM-DD, if not today."""
+    method: ManualMethod = ""
+    """How it moved, if not by bank transfer."""
 
 
 class IssueMonthlyInvoice(RpcRequest[InvoiceRunResult], tag="customer.invoice"):

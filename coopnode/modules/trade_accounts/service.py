@@ -112,9 +112,10 @@ class _TradeAccounts(CustomerAccounts):
             name = row.customer_id.hex()[:8] if account is None else views.get_customer_name(catalog, account)
             message = load_thread(self._tx, row.thread_id).first_message
             recorded_ms = max(row.at_ms, message.sent_at_ms if message else 0)
+            method = message.body.get("method", "") if message else ""
             entries.append(
                 PrepaidEntry(
-                    row.at_ms, name, row.amount_minor, row.currency, row.reference, row.customer_id, recorded_ms
+                    row.at_ms, name, row.amount_minor, row.currency, row.reference, row.customer_id, recorded_ms, method
                 )
             )
         return entries

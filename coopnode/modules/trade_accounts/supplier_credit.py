@@ -15,6 +15,7 @@ from coopnode.protocol.orders.trade_accounts import TRADE_ACCOUNT, TradeMessageT
 from coopnode.shop.ledger import hooks
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.payments.schemas import MANUAL_METHODS
 
 
 @hooks.list_ledger_entries.implement
@@ -42,6 +43,6 @@ def list_ledger_entries(tx: Transaction, context: NodeContext) -> list[LedgerEnt
                 account=Account.SUPPLIER_CREDIT,
                 party_account=Account.SUPPLIER_CREDIT,
                 paid_minor=body["amount_minor"],
-                payment_method="transfer",
+                payment_method=body["method"] if body.get("method") in MANUAL_METHODS else "transfer",
             )
     return list(entries.values())

@@ -81,6 +81,7 @@ TAX_CATEGORY_NAMES = {
 METHOD_NAMES = {
     "cash": Message("Cash"),
     "card": Message("Card terminal"),
+    "check": Message("Paper check"),
     "transfer": Message("Bank transfer"),
     "prepaid_credit": Message("From prepaid credit (no new money)"),
     "collector": Message("Collected by another member"),

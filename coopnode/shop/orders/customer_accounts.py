@@ -63,6 +63,8 @@ class PrepaidEntry(Struct, frozen=True):
     reference: str
     customer_id: bytes
     recorded_ms: int
+    method: str
+    """Empty for a bank transfer."""
 
 
 class CustomerContract:

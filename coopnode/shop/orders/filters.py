@@ -262,6 +262,8 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "has_payee_details": has_payee_details,
     "suitable_payments": list_suitable_payments,
     "payment_kind": payment_views.get_kind_label,
+    "method_label": payment_views.get_method_label,
+    "used_method": payment_views.get_used_method,
     "payment_method": format_payment_method,
     "payment_reference": bank_details.format_payment_reference,
     "payment_status": payment_views.get_payment_status_label,

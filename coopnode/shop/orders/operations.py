@@ -469,7 +469,7 @@ def send_order_event(
                 **fields,
                 "event": kind.value,
             }
-            if kind is OrderEventKind.REFUND and (method := payment_status.get_counter_method(order)):
+            if kind is OrderEventKind.REFUND and (method := payment_status.get_manual_method(order)):
                 body.setdefault("method", method)
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:

@@ -22,7 +22,7 @@ from coopnode.shop.legal.schemas import LegalTextVersion
 from coopnode.shop.orders import schemas
 from coopnode.shop.orders.schemas import TaxSchema
 from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
-from coopnode.shop.payments.schemas import JointPaymentSchema, OrderPaymentSchema
+from coopnode.shop.payments.schemas import JointPaymentSchema, ManualMethod, OrderPaymentSchema
 from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 REFERENCE_LENGTH = 8
@@ -394,9 +394,6 @@ class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
     offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of customers to skip.")] = 0
 
 
-CounterPayment = Literal["", "cash", "card", "check"]
-
-
 class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """Enter and accept an order that a customer gives you by phone or at the counter."""
 
@@ -423,7 +420,7 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The customer's wishes, for the packer and the driver."""
     correct_stock: bool = False
     """The goods are there, so a stock quantity that is too low is raised first."""
-    paid_by: CounterPayment = ""
+    paid_by: ManualMethod = ""
     """How the customer has paid, for the books. Requires `is_paid`. Empty for the order's payment method."""
     account: str = ""
     """The name or ID of a company whose prices, credit and details apply. `customer` overrides the details."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, get_args
 
 from msgspec import Meta
 
@@ -12,6 +12,9 @@ from coopnode.node.catalog.schemas import PriceSchema
 PaymentMethodName = Annotated[
     str, Meta(max_length=120, description="Name or kind of the payment method; empty selects the seller's first.")
 ]
+ManualMethod = Literal["", "cash", "card", "check", "transfer"]
+"""How money that a person records has moved, whatever the order's payment method; "" for the usual way."""
+MANUAL_METHODS = get_args(ManualMethod)[1:]
 PaymentKindName = Literal["pickup", "door", "invoice", "transfer", "link", "check", "stripe"]
 PaymentStatusName = Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due", "refunded", "written_off"]
 PaymentLinkStatus = Literal["", "preparing", "delayed", "ready", "expired"]

@@ -33,7 +33,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders.automatic_texts import MISSING_TAX, NOT_PAID, RUN_SHORT, TEST_PAYMENT
-from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
+from coopnode.shop.payments.schemas import MANUAL_METHODS, PaymentKindName, PaymentStatusName
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 _StatusT = TypeVar("_StatusT", bound=str)
@@ -50,8 +50,7 @@ JOINT_PREFIX = "joint:"
 """Followed by the name of one of a site's payment methods, it names that method for any seller's order."""
 JOINT_SEAT = 2
 """The seat of the payer in a joint payment; see `joint`."""
-COUNTER_METHODS = ("cash", "card", "check")
-"""How staff can be paid, whatever the order's payment method."""
+_USUAL_METHODS = {"pickup": "cash", DOOR: "cash", "invoice": "transfer", "bank transfer": "transfer"}
 COLLECTING_EVENTS = frozenset(
     {
         OrderEventKind.CONFIRM_FUNDS,
@@ -149,10 +148,16 @@ def find_closed_debt(order: OrderState) -> int | None:
     return None
 
 
-def get_counter_method(order: OrderState) -> str:
-    """Return how the latest payment was made, if that is one of `COUNTER_METHODS`, or else ""."""
+def resolve_method(stated: str, chosen_kind: str) -> str:
+    """Return how money has moved: as its event states, or else as is usual for the order's kind of payment method."""
+    method = " ".join((stated or chosen_kind).lower().split())
+    return _USUAL_METHODS.get(method, method)
+
+
+def get_manual_method(order: OrderState) -> str:
+    """Return how the latest payment was made, if that is one of `MANUAL_METHODS`, or else ""."""
     methods = [event.body.get("method", "") for event in iter_events(order, OrderEventKind.CONFIRM_PAYMENT)]
-    return methods[-1] if methods and methods[-1] in COUNTER_METHODS else ""
+    return methods[-1] if methods and methods[-1] in MANUAL_METHODS else ""
 
 
 def have_goods_left(order: OrderState) -> bool:

@@ -285,6 +285,17 @@ def get_kind_label(kind: str) -> str:
     return labels.get(kind, kind)
 
 
+def get_method_label(method: str) -> str:
+    """Return the name of a way in which money has moved."""
+    labels = {"cash": _("Cash"), "check": _("Paper check"), "transfer": _("Bank transfer")}
+    return labels.get(method) or get_kind_label(method)
+
+
+def get_used_method(payment: schemas.OrderPaymentSchema, stated: str = "") -> str:
+    """Return the method under which the books have a transaction of this payment that states *stated*."""
+    return status.resolve_method(stated, payment.method.kind if payment.method else "")
+
+
 def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "") -> str:
     """Tell a buyer how money comes back: by *method* if the seller has named one, or else as it was paid."""
     paid_with = (row.method for row in reversed(payment.transactions) if row.amount.minor > 0 and row.method)
@@ -301,7 +312,7 @@ def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "")
         case status.ON_ACCOUNT | status.PREPAID_CREDIT:
             return _("The money is credited to your account with the shop.")
     if method:
-        return _("Refunded by: {method}", method=get_kind_label(method))
+        return _("Refunded by: {method}", method=get_method_label(method))
     return _("The money comes back the way you paid.")
 
 

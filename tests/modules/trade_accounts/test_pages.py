@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from coopnode.common.i18n import to_date
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListCustomers, SetCustomerTerms
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
@@ -99,3 +101,10 @@ async def test_seller_adds_a_customer_and_enters_an_order_on_their_account(shop:
     order = {"sku0": "oil", "quantity0": "3", "account": account.customer, "discount": "10%"}
     assert (await admin.post_form("/admin/orders/new", **order)).status == 303
     assert "€27.00" in parse_page(await admin.get(path)).text
+
+    sale = {"sku0": "oil", "quantity0": "1", "is_paid": "1", "is_handed_over": "1", "paid_by": "card"}
+    assert (await admin.post_form("/admin/orders/new", **sale)).status == 303
+    assert (await admin.post_form(f"{path}/credit", amount="5", method="check")).status == 303
+    today = to_date(shop.node.context.env.now_ms(), shop.node.context.config.zone)
+    books = await shop.node.execute(GetBookReport(str(today.year)))
+    assert {"card", "check"} <= {label for row in books.tables["payments"].rows for label in row.labels}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 import pytest
 from msgspec import Struct
@@ -20,12 +20,20 @@ class Sample(Struct):
     skus: tuple[str, ...] = ()
     is_public: bool = False
     is_checked: bool = True
+    size: Literal["", "small"] | None = None
 
 
 def test_fields_are_read_by_their_type() -> None:
     form = {"name": " a\r\nb ", "days": "3", "skus": "rye\r\n\r\nspelt flour", "is_public": "1"}
     assert parse_form(Sample, form) == Sample("a\nb", 3, ("rye", "spelt flour"), is_public=True)
     assert parse_form(Sample, {"days": " "}) == Sample("")
+
+
+def test_choice_is_read_or_refused() -> None:
+    assert [parse_form(Sample, {"size": text}).size for text in ("small", "")] == ["small", ""]
+    with pytest.raises(InvalidInputError) as raised:
+        parse_form(Sample, {"size": "huge"})
+    assert raised.value.field == "size"
 
 
 def test_browser_overrides_neither_given_fields_nor_flags_that_are_on() -> None:

@@ -31,6 +31,7 @@ from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.web_operations import PrintOrders
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
@@ -152,6 +153,7 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
             new_date=new_date,
             restock="no_restock" not in form,
             close_old_day="close_old_day" in form,
+            paid_by=parse_form(UpdateOrders, {"paid_by": form.get("paid_by", "")}, action=step).paid_by,
         )
         result = await admin.execute(request, update)
         list_url = URL(lists.get_list_url(_get_printout_path(form) or LIST_PATH, form)).without_query_params("orders")

@@ -58,7 +58,8 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
     statuses = tuple(OrderStatus) if known else STATUS_FILTERS["placed"]
     bookings = {}
     for row in select_sales(tx, context, request.to_request(OrderQuery, orders=known), statuses, MAX_BULK_ORDERS):
-        sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date, request.restock)
+        order = load_order(tx, row.thread_id)
+        sale = BulkSale(tx, context, row.thread_id, order, text, new_date, request.restock, request.paid_by)
         bookings[row.thread_id.hex()] = delivery_days.get_booking(sale.order)
         _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
     if step not in schemas.STEPS_WITH_TEXT:

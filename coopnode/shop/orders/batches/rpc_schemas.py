@@ -13,6 +13,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.payments.schemas import ManualMethod
 
 
 class OrderDay(Struct):
@@ -188,6 +189,8 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
     """Whether canceled goods go back on sale."""
     close_old_day: bool | None = None
     """After a move, take no more orders for the days and methods that the moved orders had."""
+    paid_by: ManualMethod = ""
+    """How the payments were made, if not as each order says."""
 
     @property
     def closes_old_day(self) -> bool:

@@ -37,6 +37,7 @@ class BulkSale(Struct, frozen=True):
     text: str = ""
     new_date: str = ""
     restock: bool = True
+    paid_by: str = ""
 
     @property
     def buyer_locale(self) -> str:
@@ -144,7 +145,7 @@ def _confirm_payment(sale: BulkSale) -> None:
     joint = find_joint_payment(sale.tx, sale.context, order) if order.is_collected else None
     if joint is not None and payment_status.is_paid_in_person(joint):  # the amount on the driver's list
         whole_cart = BulkSale(sale.tx, sale.context, joint.history[0].message.thread_id, joint)
-        whole_cart.send(OrderEventKind.CONFIRM_PAYMENT, method="cash")
+        whole_cart.send(OrderEventKind.CONFIRM_PAYMENT, method=sale.paid_by or "cash")
         return
     due_minor = payment_status.get_amount_due_minor(order)
     if not due_minor:
@@ -153,7 +154,8 @@ def _confirm_payment(sale: BulkSale) -> None:
     reported_minor = max(order.reported_paid_minor - order.paid_minor, 0)
     if reported_minor not in (0, due_minor) or due_minor != order.balance_due_minor:
         raise InvalidInputError("Another amount was reported or invoiced. Open the order to enter what you received.")
-    sale.send(OrderEventKind.CONFIRM_PAYMENT, amount_minor=due_minor)
+    # On a collected order, a method would say that the money has bypassed the collector.
+    sale.send(OrderEventKind.CONFIRM_PAYMENT, amount_minor=due_minor, method="" if order.is_collected else sale.paid_by)
 
 
 def _refund(sale: BulkSale) -> None:

@@ -35,6 +35,7 @@ from coopnode.shop.orders.cli.order_output import (
 )
 from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.orders.schemas import AmendmentSchema, OrderItemInput, PostalAddress
+from coopnode.shop.payments.schemas import MANUAL_METHODS, ManualMethod
 
 # Viewing
 
@@ -124,7 +125,7 @@ def parse_customer_options(details: Mapping[str, str]) -> rpc_schemas.CustomerDe
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
 @click.option("--paid", is_flag=True, help="The customer has paid.")
-@click.option("--paid-by", type=click.Choice(("cash", "card", "check")), help="How they paid, with --paid.")
+@click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="How they paid, with --paid.")
 @click.option("--handed-over", is_flag=True, help="The customer has the goods.")
 def create_order(
     state: CliContext,
@@ -132,7 +133,7 @@ def create_order(
     items: tuple[str, ...],
     *,
     paid: bool,
-    paid_by: rpc_schemas.CounterPayment | None,
+    paid_by: ManualMethod | None,
     handed_over: bool,
     **details: str,
 ) -> None:

@@ -20,6 +20,7 @@ from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.cli.order_actions import order as order
 from coopnode.shop.orders.cli.order_output import BUYER, SELLER, SHORT_ID_LENGTH
 from coopnode.shop.orders.rpc_schemas import ExportOrders, ListOrders, OrderQuery
+from coopnode.shop.payments.schemas import MANUAL_METHODS, ManualMethod
 
 PAYMENT_FILTERS = ("unpaid", "partly_paid", "overdue", "paid", "refund_due")
 STATUS_FILTERS = (
@@ -203,6 +204,7 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("step", type=click.Choice([step.value for step in schemas.BulkStep]))
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
+@click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="For confirm-payment: how they paid.")
 @click.option("--no-restock", is_flag=True, help="For cancel: do not put the goods back on sale.")
 @click.option(
     "--close-old-day/--keep-old-day",
@@ -220,6 +222,7 @@ def update_orders(
     new_date: str,
     close_old_day: bool | None,
     no_restock: bool,
+    paid_by: ManualMethod | None,
     text: str,
     yes: bool,
     **criteria: Any,
@@ -235,6 +238,8 @@ def update_orders(
         raise click.UsageError("Only the step move takes --close-old-day.")
     if no_restock and step != schemas.BulkStep.CANCEL:
         raise click.UsageError("Only the step cancel takes --no-restock.")
+    if paid_by and step != schemas.BulkStep.CONFIRM_PAYMENT:
+        raise click.UsageError("Only the step confirm-payment takes --paid-by.")
     if text and step not in schemas.STEPS_WITH_TEXT:
         raise click.UsageError(f"The step {step} takes no --text. Send it with comment.")
     query = _parse_query(
@@ -256,6 +261,7 @@ def update_orders(
         new_date=new_date,
         close_old_day=close_old_day,
         restock=not no_restock,
+        paid_by=paid_by or "",
     )
     _print_result(state.execute_and_broadcast(update))
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from typing import TypeVar
+from typing import Literal, TypeVar, get_args, get_origin
 
 from msgspec import Struct, structs
 
@@ -76,8 +76,8 @@ class InvalidFormError(InvalidInputError):
 def parse_form(request_type: type[StructT], form: Mapping[str, str], /, **given: object) -> StructT:
     """Build a request from the form fields of the same names. Raises InvalidInputError, naming the field.
 
-    Reads texts, whole numbers, lists of them (one per line), checkboxes for flags that are off by default, and the
-    kinds of `Input`. Pass as *given* the fields of other types, and those that the browser must not choose.
+    Reads texts, whole numbers, lists of them (one per line), choices (`Literal`), checkboxes for flags that are off by
+    default, and the kinds of `Input`. Pass as *given* the other fields, and those that the browser must not choose.
     """
     errors = FormErrors()
     for field in iter_input_fields(request_type):
@@ -88,6 +88,11 @@ def parse_form(request_type: type[StructT], form: Mapping[str, str], /, **given:
         with errors.catch():
             if field.value_type is bool and not field.default:
                 given[field.name] = bool(text)
+            elif get_origin(field.value_type) is Literal and not field.is_repeated:
+                if text in get_args(field.value_type):
+                    given[field.name] = text
+                elif text or field.is_required:
+                    raise InvalidInputError("Select one of the options.").for_field(field.form_name)
             elif field.value_type not in (str, int):
                 continue
             elif field.is_repeated:
