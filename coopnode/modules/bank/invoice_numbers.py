@@ -10,6 +10,7 @@ from string import ascii_uppercase
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
+from coopnode.modules.bank.purchases import PurchaseIndex
 from coopnode.modules.bank.tables import BankTransactionRow
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillKey, BillRecord
@@ -41,6 +42,7 @@ class InvoiceIndex:
         self._mailbox = mailbox
         self._tx = mailbox.tx
         self.bills = BillIndex(mailbox)
+        self.purchases = PurchaseIndex(mailbox)
 
     @cached_property
     def _documents(self) -> dict[str, list[IssuedInvoiceRow]]:

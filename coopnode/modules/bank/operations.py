@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
@@ -96,7 +98,10 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
         if service.record_transaction(mailbox, row, builder.invoices, may_be_spent=row.id in doubtful)
     ]
     unusual = [
-        (row, item) for row in matched for item in table.list_allocations(row.id) if item.outcome != PaymentOutcome.PAID
+        (row, item)
+        for row in matched
+        for item in table.list_allocations(row.id)
+        if item.outcome not in (PaymentOutcome.PAID, service.PURCHASE)
     ]
     exceptions = [views.build_allocation_view(tx, item, row.currency) for row, item in unusual]
     partial = dict.fromkeys(row.id for row, item in unusual if item.outcome == PaymentOutcome.PARTIAL)
@@ -117,7 +122,7 @@ def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTr
 
 
 def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBankTransaction) -> BankTransactionView:
-    """Record all or part of a transaction under review on sales. Of several, none is overpaid."""
+    """Record all or part of a transaction under review on sales or purchases. Of several, none is overpaid."""
     mailbox = MessageBox(tx, context)
     row = _require_under_review(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
@@ -139,6 +144,17 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
         for bill, part_minor in parts.items():
             service.allocate_bill(mailbox, row, bill, part_minor)
         return _finish(mailbox, row.id)
+    if unmatched := _resolve_purchases(tx, row, request.order, invoices):
+        parts = (
+            service.spread_amount(amount_minor, unmatched)
+            if len(unmatched) > 1
+            else dict.fromkeys(unmatched, amount_minor)
+        )
+        if not parts:
+            raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
+        for thread_id, part_minor in parts.items():
+            service.allocate_purchase(mailbox, row, thread_id, part_minor if left_minor > 0 else -part_minor)
+        return _finish(mailbox, row.id)
     owed = invoices.resolve(request.order)
     shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
     if len(owed) != 1:
@@ -154,6 +170,23 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     for thread_id, share_minor in shares.items():
         service.allocate(mailbox, row, thread_id, load_sale(tx, context, thread_id), share_minor)
     return _finish(mailbox, row.id)
+
+
+def _resolve_purchases(tx: Transaction, row: BankTransactionRow, text: str, invoices: InvoiceIndex) -> dict[bytes, int]:
+    """Return what is unmatched by purchase if all entered numbers name purchases, or else {}. Raises NodeError."""
+    unmatched: dict[bytes, int] = {}
+    for number in map(str.strip, text.split(",")):
+        if not (named := invoices.purchases.resolve(row, number)):
+            return {}
+        sales: dict[bytes, int] = {}
+        with suppress(NotFoundError):
+            sales = invoices.resolve(number)
+        rows = (tx.table(OrderTable).get(thread_id, OrderSide.BUYER) for thread_id in named)
+        if sales or len({purchase.member_id for purchase in rows if purchase}) > 1:
+            ids = ", ".join(sorted(thread_id.hex() for thread_id in sales | named))
+            raise InvalidInputError("'{text}' fits several orders. Use an ID: {ids}.", text=number, ids=ids)
+        unmatched |= named
+    return unmatched
 
 
 def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBankTransaction) -> BankTransactionView:
@@ -207,6 +240,9 @@ def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBan
             continue
         if allocation.outcome == service.PREPAID:
             service.allocate_prepaid(tx, context, row, allocation.thread_id.hex(), -allocation.amount_minor)
+            continue
+        if allocation.outcome == service.PURCHASE:
+            service.allocate_purchase(mailbox, row, allocation.thread_id, -allocation.amount_minor)
             continue
         order = load_sale(tx, context, allocation.thread_id)
         service.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)

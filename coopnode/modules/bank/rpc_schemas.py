@@ -38,9 +38,10 @@ class AllocationView(Struct):
     number: str
     amount: PriceSchema
     outcome: str
-    """A `PaymentOutcome`, "reversed", "refunded", "prepaid" or "settled"."""
+    """A `PaymentOutcome`, "reversed", "refunded", "prepaid", "purchase" or "settled"."""
     description: Message
     is_joint_payment: bool = False
+    is_purchase: bool = False
 
 
 class OrderSuggestion(Struct):
@@ -52,6 +53,7 @@ class OrderSuggestion(Struct):
     balance_due: PriceSchema
     evidence: list[Message]
     is_joint_payment: bool = False
+    is_purchase: bool = False
 
 
 class BankTransactionView(Struct):

@@ -16,7 +16,7 @@ from typing import TypeVar
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
-from coopnode.modules.bank import duplicates
+from coopnode.modules.bank import duplicates, purchases
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement, StatementEntry, is_returned_item
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
@@ -31,8 +31,10 @@ from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.orders import customer_accounts
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import recording, status
+from coopnode.shop.payments.purchases import get_bank_minor
 from coopnode.shop.payments.recording import PaymentOutcome, ReportedTransaction
 from coopnode.shop.payments.references import find_payment_references
 
@@ -44,6 +46,7 @@ REFUNDED = "refunded"
 PREPAID = "prepaid"
 SETTLED = "settled"
 BILLED = "billed"
+PURCHASE = "purchase"
 
 _ID_CHARS = 10
 KeyT = TypeVar("KeyT")
@@ -62,6 +65,7 @@ class ReviewReason(StrEnum):
     OTHER_ORDER = "other_order"
     BATCH = "batch"
     UNEXPECTED_DEBIT = "unexpected_debit"
+    POSSIBLE_PURCHASE = "possible_purchase"
     NOT_RECORDED = "not_recorded"
     REMAINDER = "remainder"
     OVERASSIGNED = "overassigned"
@@ -84,18 +88,22 @@ def store_new_entries(
 def _store_series(
     tx: Transaction, statements: Sequence[BankStatement], invoices: InvoiceIndex
 ) -> tuple[list[BankTransactionRow], int]:
-    def is_relevant(entry: StatementEntry) -> bool:
+    def is_relevant(statement: BankStatement, entry: StatementEntry) -> bool:
         if entry.amount_minor >= 0:
             return entry.amount_minor > 0
         if entry.is_reversal or is_returned_item(entry.name, entry.text):
             return True
         if find_sales(tx, entry.text) or invoices.bills.search(entry.text):
             return True
+        if invoices.purchases.search(_build_row(statement, entry)):
+            return True
         # Suppliers use the same numbers, but a refund is at most the total.
         return any(invoice.total_minor >= -entry.amount_minor for invoice in invoices.search(entry.text))
 
     table = tx.table(BankTransactionTable)
-    entries = [(statement, entry) for statement in statements for entry in filter(is_relevant, statement.entries)]
+    entries = [
+        (statement, entry) for statement in statements for entry in statement.entries if is_relevant(statement, entry)
+    ]
     if not entries:
         return [], 0
     incoming = [(_build_row(statement, entry), statement.opening_minor) for statement, entry in entries]
@@ -118,7 +126,12 @@ def _store_series(
             reason = ReviewReason.POSSIBLE_DUPLICATE
         elif entries[index][1].is_batch:
             reason = ReviewReason.BATCH
-        elif find_sales(tx, row.remittance) or invoices.search(row.remittance) or invoices.bills.search(row.remittance):
+        elif (
+            find_sales(tx, row.remittance)
+            or invoices.search(row.remittance)
+            or invoices.bills.search(row.remittance)
+            or invoices.purchases.search(row)
+        ):
             reason = ReviewReason.QUEUED
         else:
             reason = ReviewReason.NO_REFERENCE
@@ -134,6 +147,8 @@ def record_transaction(
     try:
         if keys := invoices.bills.search(row.remittance):
             return _record_bills(mailbox, row, keys, invoices, may_be_spent=may_be_spent)
+        if _is_about_purchase(mailbox.tx, row, invoices):
+            return _record_purchases(mailbox, row, invoices)
         orders = {
             thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id)
             for thread_id in find_sales(mailbox.tx, row.remittance)
@@ -155,6 +170,45 @@ def record_transaction(
         shares = ReviewReason.NOT_RECORDED
     mailbox.tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, shares.value)
     return False
+
+
+def _is_about_purchase(tx: Transaction, row: BankTransactionRow, invoices: InvoiceIndex) -> bool:
+    """Return whether a transaction fits purchases better than sales. A supplier may be a customer too."""
+    if find_sales(tx, row.remittance) or not (matches := invoices.purchases.search(row)):
+        return False
+    return row.amount_minor < 0 or matches[0].has_reference or not invoices.search(row.remittance)
+
+
+def _record_purchases(mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex) -> bool:
+    """Record a transaction on purchases. One that they have had since before a restore is only recalled."""
+    thread_ids = [match.row.thread_id for match in invoices.purchases.search(row)]
+    recalled = {key: minor for key in thread_ids if (minor := _sum_reported(load_order(mailbox.tx, key), row))}
+    if shares := recalled or invoices.purchases.plan(row):
+        for thread_id, amount_minor in shares.items():
+            allocate_purchase(mailbox, row, thread_id, amount_minor)
+        invoices.purchases.clear_cache()
+        return True
+    reason = ReviewReason.POSSIBLE_PURCHASE
+    mailbox.tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, reason.value)
+    return False
+
+
+def allocate_purchase(mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, amount_minor: int) -> None:
+    """Like `allocate`, for a purchase."""
+    table = mailbox.tx.table(BankTransactionTable)
+    earlier = table.list_allocations(row.id)
+    order = load_order(mailbox.tx, thread_id)
+    allocated_minor = sum(item.amount_minor for item in earlier if item.thread_id == thread_id)
+    if forgotten_minor := _sum_reported(order, row) - allocated_minor:
+        amount_minor = forgotten_minor
+    else:
+        paid_ms = get_booked_ms(mailbox.context, row)
+        purchases.send_report(mailbox, order, row, amount_minor, payment_id=PAYMENT_ID_PREFIX + row.id, paid_ms=paid_ms)
+    add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, PURCHASE))
+
+
+def _sum_reported(order: OrderState, row: BankTransactionRow) -> int:
+    return sum(map(get_bank_minor, purchases.list_reports(order, PAYMENT_ID_PREFIX + row.id)))
 
 
 def _record_bills(

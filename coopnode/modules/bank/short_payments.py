@@ -27,7 +27,8 @@ def plan_discounts(
 ) -> dict[bytes, int]:
     """Spread a small shortfall over a transfer's sales in proportion, or return {}. Raises NodeError."""
     if row.status == TransactionStatus.MATCHED:
-        sales = [item.thread_id for item in service.list_current_allocations(tx, row.id)]
+        allocations = service.list_current_allocations(tx, row.id)
+        sales = [item.thread_id for item in allocations if item.outcome != service.PURCHASE]
     elif row.review_reason in (ReviewReason.OTHER_AMOUNT, ReviewReason.SEVERAL_ORDERS):
         sales = [*service.find_sales(tx, row.remittance), *invoices.get_owed(invoices.search(row.remittance))]
     else:

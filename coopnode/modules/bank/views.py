@@ -13,6 +13,7 @@ from coopnode.common.i18n import Message
 from coopnode.modules.bank import recovery, service, short_payments
 from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
+from coopnode.modules.bank.purchases import PurchaseMatch
 from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
@@ -44,6 +45,7 @@ _EXPLANATIONS: dict[str, Message] = {
     ReviewReason.OTHER_ORDER: Message("It names an invoice, but may be meant for another order."),
     ReviewReason.BATCH: Message("The bank has combined several transfers without their amounts. Assign it in parts."),
     ReviewReason.UNEXPECTED_DEBIT: Message("This debit matches neither an imported payment nor a refund that is due."),
+    ReviewReason.POSSIBLE_PURCHASE: Message("It may belong to a purchase from another member."),
     ReviewReason.NOT_RECORDED: Message("The order did not accept it. Assign it to try again and see why."),
     ReviewReason.REMAINDER: Message("Part of it is not assigned yet."),
     ReviewReason.OVERASSIGNED: Message("It was assigned both before and after a restore. Undo it and assign it once."),
@@ -67,6 +69,7 @@ _OUTCOMES: dict[str, Message] = {
     service.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
     service.PREPAID: Message("Recorded as prepaid credit."),
     service.BILLED: Message("Recorded on a monthly statement or commission."),
+    service.PURCHASE: Message("Recorded on a purchase."),
     service.SETTLED: Message("The rest was granted as a discount, which stays if you undo the payment."),
     service.REFUNDED: Message("Recorded as a refund."),
 }
@@ -123,6 +126,7 @@ class TransactionViewBuilder:
         named = [tx.table(OrderTable).get_receivable(thread_id) for thread_id in service.find_sales(tx, row.remittance)]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
+        purchases = [_suggest_purchase(match, amount_minor) for match in self.invoices.purchases.search(row)]
         text = normalize_text(row.remittance)
         scored = []
         invoiced = {invoice.thread_id for invoice in self.invoices.search(row.remittance)}
@@ -138,7 +142,8 @@ class TransactionViewBuilder:
             if score := sum(weight for weight, _, is_found in clues if is_found):
                 scored.append((score, candidate, [_EVIDENCE[name] for _, name, is_found in clues if is_found]))
         scored.sort(key=lambda item: -item[0])
-        return [_build_suggestion(candidate, evidence) for _, candidate, evidence in scored[:MAX_SUGGESTIONS]]
+        sales = [_build_suggestion(candidate, evidence) for _, candidate, evidence in scored[:MAX_SUGGESTIONS]]
+        return purchases[:MAX_SUGGESTIONS] + sales
 
     @cached_property
     def _unpaid(self) -> list[_Candidate]:
@@ -176,7 +181,22 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
         allocation.outcome,
         _OUTCOMES[allocation.outcome],
         is_joint_payment=order is not None and order.side == COLLECTOR_SIDE,
+        is_purchase=allocation.outcome == service.PURCHASE,
     )
+
+
+def _suggest_purchase(match: PurchaseMatch, amount_minor: int) -> OrderSuggestion:
+    clues = (
+        (Message("same reference"), match.has_reference),
+        (_EVIDENCE["number"], match.has_number),
+        (_EVIDENCE["amount"], match.unmatched_minor == abs(amount_minor)),
+        (_EVIDENCE["name"], match.has_name),
+    )
+    order_id = match.row.thread_id.hex()
+    unmatched = PriceSchema.from_minor(match.unmatched_minor, match.row.currency)
+    evidence = [message for message, is_found in clues if is_found]
+    # Its number is the seller's, and may also be that of a sale.
+    return OrderSuggestion(order_id, order_id[:8], match.seller, unmatched, evidence, is_purchase=True)
 
 
 def _build_suggestion(candidate: _Candidate, evidence: list[Message]) -> OrderSuggestion:

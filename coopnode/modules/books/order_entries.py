@@ -22,7 +22,7 @@ from coopnode.shop.invoices import archive, collective, tax_ids
 from coopnode.shop.invoices.models import DocumentTax
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
-from coopnode.shop.payments import status
+from coopnode.shop.payments import purchases, status
 
 
 def iter_entries(
@@ -30,6 +30,7 @@ def iter_entries(
 ) -> Iterator[LedgerEntry]:
     """Yield an order's entries. *base* has what they share, and *dates* is from `date_documents`."""
     documents = {issued.message_id: issued for issued in (*order.invoices, *order.credit_notes)}
+    bases = {}
     for event in order.history:
         message = event.message
         entry_id = f"{base.order_id} {message.number:03} {message.message_id.hex()[:16]}"
@@ -38,8 +39,13 @@ def iter_entries(
             for entry in _iter_document_entries(tx, order, issued, base, dates[message.message_id], zone):
                 yield entry
                 base = replace(base, party=entry.party, invoice=entry.invoice)
+        elif base.is_purchase:
+            bases[message.message_id] = base
         elif event.reason is None and event.kind in (OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND):
             yield _build_payment(order, event, base, zone)
+    for booking in purchases.iter_bookings(order) if base.is_purchase else ():
+        entry = _build_payment(order, booking.event, bases[booking.event.message.message_id], zone)
+        yield replace(entry, paid_minor=booking.amount_minor, sent_ms=booking.cause.message.sent_at_ms)
 
 
 def iter_subtotals(
@@ -68,7 +74,7 @@ def iter_subtotals(
 
 def _build_payment(order: OrderState, event: OrderEvent, base: LedgerEntry, zone: tzinfo) -> LedgerEntry:
     body = event.body
-    is_refund = event.kind is OrderEventKind.REFUND
+    is_refund = purchases.is_refund(event)
     day = to_entered_date(body.get("paid_ms", base.sent_ms), zone)
     chosen = status.get_method_kind(order.payment_method) if order.payment_method else ""
     return replace(

@@ -298,6 +298,8 @@ class EventBody(TypedDict, total=False):
     amount_minor: int
     currency: str
     method: str
+    credited_minor: int
+    debited_minor: int
     paid_ms: int
     payment_id: str
     transactions: Rows

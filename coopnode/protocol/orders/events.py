@@ -482,7 +482,16 @@ EVENT_SCHEMAS: dict[
             "text": _TEXT,
         },
     ),
-    OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
+    OrderEventKind.REPORT_PAYMENT: (
+        {"amount_minor": _AMOUNT_DELTA},
+        {
+            "credited_minor": _AMOUNT_DELTA,
+            "debited_minor": _AMOUNT_DELTA,
+            "method": _SHORT_TEXT,
+            "paid_ms": _MS,
+            "payment_id": _PAYMENT_ID,
+        },
+    ),
     OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, _PAYMENT_FIELDS),
     OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, _PAYMENT_FIELDS),
     OrderEventKind.REQUEST_PAYMENT_LINK: ({}, {}),

@@ -234,8 +234,11 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Invoice {number}", number=body["number"])
         case OrderEventKind.CREDIT_NOTE:
             return _("Credit note {number}", number=body["number"])
+        case OrderEventKind.REPORT_PAYMENT if "credited_minor" in body:
+            return _("Refund of {amount} received", amount=_format_amount(order, body["credited_minor"]))
         case OrderEventKind.REPORT_PAYMENT:
-            return _("Payment of {amount} sent", amount=_format_amount(order, body["amount_minor"]))
+            sent_minor = body.get("debited_minor", body["amount_minor"])
+            return _("Payment of {amount} sent", amount=_format_amount(order, sent_minor))
         case OrderEventKind.CONFIRM_PAYMENT:
             return _("Payment of {amount} received", amount=_format_payment(order, body))
         case OrderEventKind.PAYMENT_RECEIPT | OrderEventKind.CONFIRM_REMITTANCE | OrderEventKind.CONFIRM_REPAYMENT:

@@ -68,6 +68,8 @@ def queue_order_notifications(
             continue
         if event.kind is OrderEventKind.REQUEST_QUOTE and ("rfq" not in event.body or event is not order.history[0]):
             continue  # the node quotes a checkout, and repeats a quote, by itself
+        if event.kind is OrderEventKind.REPORT_PAYMENT and not event.body["amount_minor"]:
+            continue  # the buyer has found known money on their bank statement
         kind = _get_notice_kind(order, event)
         # The joint payment reports a refund when it is paid.
         if event.kind in NOTIFIABLE_EVENTS[side] and kind != COLLECTOR_REFUND_EVENT:

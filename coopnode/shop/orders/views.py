@@ -226,6 +226,8 @@ def _iter_warnings(
             "A thief may have changed this order with your keys. Check its prices, its bank account and the stock of "
             "its goods, compare its payments with your bank statement, and warn the other side if something is wrong."
         )
+    if side is OrderSide.BUYER and not is_guest_party(order.buyer):
+        yield from _iter_late_bookings(mailbox, order, OrderEventKind.REPORT_PAYMENT)
     if side is OrderSide.SELLER:
         if thread_id.hex() in fork_report.load_report(mailbox.tx).changed_twice:
             yield Message("Two copies of this shop changed this order: check its history before you refund or ship.")
@@ -233,7 +235,7 @@ def _iter_warnings(
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):
             yield skipped
-        yield from _iter_late_bookings(mailbox, order)
+        yield from _iter_late_bookings(mailbox, order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
         if order.status is transitions.CANCELED and _has_lost_payment_in_person(mailbox, order):
             yield Message(
                 "The buyer can no longer pay you as agreed for their other orders. "
@@ -249,9 +251,9 @@ def _iter_warnings(
             yield problem
 
 
-def _iter_late_bookings(mailbox: MessageBox, order: OrderState) -> Iterator[Message]:
+def _iter_late_bookings(mailbox: MessageBox, order: OrderState, *kinds: OrderEventKind) -> Iterator[Message]:
     """Yield the notice for the latest payment only, since the earlier ones have had theirs."""
-    for event in list(iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND))[-1:]:
+    for event in list(iter_events(order, *kinds))[-1:]:
         if "paid_ms" in event.body:
             day = to_entered_date(event.body["paid_ms"], mailbox.context.config.zone)
             yield from filter(

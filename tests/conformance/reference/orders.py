@@ -296,7 +296,16 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"invoice": SHORT_TEXT, "number": SHORT_TEXT, "issued_ms": MS},
         {"booked_ms": MS, "includes_shipping": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
     ),
-    "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
+    "report_payment": (
+        {"amount_minor": AMOUNT},
+        {
+            "credited_minor": AMOUNT,
+            "debited_minor": AMOUNT,
+            "method": SHORT_TEXT,
+            "paid_ms": MS,
+            "payment_id": PAYMENT_ID,
+        },
+    ),
     "confirm_payment": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
     "refund": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
     "confirm_funds": ({}, {}),

@@ -336,6 +336,11 @@ def build_order_vectors() -> list[Vector]:
         .from_seller("confirm_payment", amount_minor=TOTAL)
     )
     add_case("paid", "reported and confirmed", paid)
+    add_case(
+        "payment on the buyer's bank statement",
+        "only amount_minor counts toward the sums",
+        make_accepted().from_buyer("report_payment", amount_minor=0, debited_minor=TOTAL, paid_ms=1, payment_id="b"),
+    )
     add_case("payment corrected", "by a negative amount", paid.from_seller("confirm_payment", amount_minor=-500))
     add_case("paid, then canceled", "all is owed to the buyer", paid.from_buyer("cancel"))
     invoiced = make_accepted().from_seller("invoice", **invoice, account=ACCOUNT)

@@ -315,9 +315,10 @@ def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reas
 @add_command(order, "report-payment", "2027-00012 --method 'bank transfer'")
 @_order_argument
 @_payment_options
-def report_payment(state: CliContext, name: str, *, amount: str | None, method: str | None) -> None:
-    """Report a payment. This does not transfer any money."""
-    _submit_action(state, name, "report_payment", BUYER, {"method": method}, amount=amount)
+@_date_option
+def report_payment(state: CliContext, name: str, *, amount: str | None, **fields: object) -> None:
+    """Report and book a payment. This does not transfer any money."""
+    _submit_action(state, name, "report_payment", BUYER, fields, amount=amount)
 
 
 @add_command(order, "dispute", "2027-00012 'One bag is open.'")
