@@ -51,7 +51,7 @@ from coopnode.shop.invoices.models import (
     TaxBreakdown,
 )
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
-from coopnode.shop.payments.status import DOOR, get_method_kind, get_shipped_ms, iter_events
+from coopnode.shop.payments.status import DOOR, get_method_kind, get_shipped_ms, is_paid_in_person, iter_events
 from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.taxes.models import TaxOrigin
@@ -272,6 +272,8 @@ def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
     if invoice.totals.payable_minor <= 0:
         return replace(invoice, payment_means=means, payment_terms=_("Paid in full."), due_ms=0)
     notes = ["" if invoice.due_ms else _("Payment due on receipt")]
+    if invoice.account is not None and is_paid_in_person(order):
+        notes.append(_("If you pay in person, do not also transfer this amount."))
     sellers_texts = (event.body.get("text") for event in order.history if event.side is OrderSide.SELLER)
     if PAYMENT_DETAILS_REVOKED not in sellers_texts:
         notes += [translate_text(method.get("text", "")), method.get("url", "")]

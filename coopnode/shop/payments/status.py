@@ -103,6 +103,15 @@ def is_paid_in_person(order: OrderState) -> bool:
     return order.payment_method is not None and get_method_kind(order.payment_method) in (DOOR, "pickup")
 
 
+def is_awaiting_handover(order: OrderState) -> bool:
+    """Return whether the buyer will pay when they get the goods, and has none yet. No transfer is asked of them."""
+    if not is_paid_in_person(order) or order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED):
+        return False
+    if get_payment_kind(order) is PaymentKind.PICKUP:
+        return not have_goods_left(order)
+    return not any(row.status is ShipmentStatus.DELIVERED or row.received for row in order.shipments)
+
+
 def is_joint_payment(order: OrderState) -> bool:
     """Return whether this is no sale, but a collector's record of what a buyer pays for several."""
     return order.buyer == make_party_id(get_party_member_id(order.seller), JOINT_SEAT)
@@ -241,7 +250,7 @@ def get_due_ms(order: OrderState) -> int | None:
 
     Payments count toward the oldest invoice first. Only the seller's clock is used.
     """
-    if get_payment_status(order) not in OPEN_STATUSES:
+    if get_payment_status(order) not in OPEN_STATUSES or is_awaiting_handover(order):
         return None
     if is_awaiting_payment(order) and "due_days" in (method := order.payment_method or {}):
         accepted = next(iter_events(order, OrderEventKind.ACCEPT), None)

@@ -33,7 +33,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
     method = order.payment_method or {}
     account = get_payee_account(order)
     link_status, url = _get_link(order, now_ms)
-    if not any(_names_account(event) for event in _list_since_revocation(order)):
+    is_early = status.is_awaiting_handover(order) and not status.is_joint_payment(order)
+    if is_early or not any(_names_account(event) for event in _list_since_revocation(order)):
         account = None
     if method and not _is_in_force(order, OrderEventKind.QUOTE):
         method = {**method, "text": ""}
@@ -211,7 +212,10 @@ def describe_transfer(payment: schemas.OrderPaymentSchema) -> list[str]:
     if (account := payment.account) is not None:
         rows = {_("Pay to"): account.name, **dict(list_account_rows(account))}
     rows[_("Payment reference")] = bank_details.format_payment_reference(payment.reference, account)
-    return [_("{label}: {value}", label=label, value=value) for label, value in rows.items() if value]
+    lines = [_("{label}: {value}", label=label, value=value) for label, value in rows.items() if value]
+    if account and payment.method and payment.method.kind in (PaymentKind.PICKUP, status.DOOR):
+        lines.append(_("If you pay in person, do not also transfer this amount."))
+    return lines
 
 
 def describe_payee_check(payment: schemas.OrderPaymentSchema) -> str:

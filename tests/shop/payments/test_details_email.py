@@ -15,7 +15,9 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment, run
@@ -122,3 +124,25 @@ def test_total_without_tax_is_not_requested_and_an_unanswered_change_expires(env
     env.post.deliver_all()
     view = env.view_order("anna", order)
     assert (view["display_status"], view["next_action"], view["balance_due"]["minor"]) == ("expired", "refund", -2_000)
+
+
+@pytest.mark.parametrize("by_hand", [False, True])
+@pytest.mark.parametrize(("method", "status"), [("pickup", "ready"), ("door", "shipped")])
+def test_no_transfer_is_requested_before_a_handover(
+    env: OrderEnvironment, method: str, status: str, *, by_hand: bool
+) -> None:
+    run(env, SetInvoiceSettings, automatic=True)
+    run(env, AddPaymentMethod, method={"kind": method})
+    run(env, SetShippingMethod, name="van", fee_minor=0, currency="EUR")
+    limit = {"max_total_minor": 1_000, "currency": "EUR", "shipping_method": "van" if method == "door" else PICKUP_METHOD_NAME}
+    order = env.buy(payment_method=method, price_limit=limit)
+    assert env.send_event("anna", order, "shipment", status=status)["invoices"] == []
+    if by_hand:
+        env.send_event("anna", order, "invoice")
+    payment = env.view_order("bert", order)["payment"]
+    assert (payment["method"]["kind"], payment["account"], payment["due_ms"]) == (method, None, None)
+
+    env.send_event("anna", order, "shipment", shipment=1, status="delivered")
+    unpaid = env.view_order("bert", order)
+    assert len(unpaid["invoices"]) == 1
+    assert unpaid["payment"]["account"]["iban"] == IBAN.replace(" ", "")
