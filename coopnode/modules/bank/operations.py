@@ -145,15 +145,7 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
             service.allocate_bill(mailbox, row, bill, part_minor)
         return _finish(mailbox, row.id)
     if unmatched := _resolve_purchases(tx, row, request.order, invoices):
-        parts = (
-            service.spread_amount(amount_minor, unmatched)
-            if len(unmatched) > 1
-            else dict.fromkeys(unmatched, amount_minor)
-        )
-        if not parts:
-            raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
-        for thread_id, part_minor in parts.items():
-            service.allocate_purchase(mailbox, row, thread_id, part_minor if left_minor > 0 else -part_minor)
+        _assign_purchases(mailbox, row, unmatched, amount_minor if left_minor > 0 else -amount_minor)
         return _finish(mailbox, row.id)
     owed = invoices.resolve(request.order)
     shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
@@ -170,6 +162,17 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     for thread_id, share_minor in shares.items():
         service.allocate(mailbox, row, thread_id, load_sale(tx, context, thread_id), share_minor)
     return _finish(mailbox, row.id)
+
+
+def _assign_purchases(mailbox: MessageBox, row: BankTransactionRow, unmatched: dict[bytes, int], minor: int) -> None:
+    """Record a signed amount on one purchase, or on several in turn. Raises NodeError."""
+    shares = (
+        service.spread_amount(abs(minor), unmatched) if len(unmatched) > 1 else dict.fromkeys(unmatched, abs(minor))
+    )
+    if not shares:
+        raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
+    for thread_id, share_minor in shares.items():
+        service.allocate_purchase(mailbox, row, thread_id, share_minor if minor > 0 else -share_minor)
 
 
 def _resolve_purchases(tx: Transaction, row: BankTransactionRow, text: str, invoices: InvoiceIndex) -> dict[bytes, int]:
