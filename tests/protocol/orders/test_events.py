@@ -212,7 +212,13 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.PAYMENT_REMINDER: {"text": "Hello"},
     OrderEventKind.PAYMENT_RECEIPT: {"transactions": [[1, 1, "cash", "tx1"]]},
     OrderEventKind.CORRECT_CUSTOMER: {},
-    OrderEventKind.REPORT_PAYMENT: {"method": "cash"},
+    OrderEventKind.REPORT_PAYMENT: {
+        "method": "cash",
+        "paid_ms": 1,
+        "payment_id": "b",
+        "debited_minor": 1,
+        "credited_minor": 1,
+    },
     **{
         event: {"method": "cash", "currency": "CHF", "paid_ms": 1, "payment_id": "tx1"}
         for event in (OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)

@@ -148,12 +148,15 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
         "ready for pickup",
         "At the back door",
         "Amount due: €3.20",
-        "R1",
     ):
         assert expected in text
+    assert "R1" not in text
+    assert "I have paid" not in text
     await guest.post(order_path, {"order": thread_id, "action": "report_payment"})
     await guest.post(order_path, {"order": thread_id, "action": "receive", "shipment": "1"})
-    assert "You have received all items" in (await guest.page(order_path)).text
+    text = (await guest.page(order_path)).text
+    assert "You have received all items" in text
+    assert "R1" in text
     lines = {"order": thread_id, "action": "request_return", "quantity0": "1", "text": "Too much"}
     assert "and a reason" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
     assert (await guest.post(order_path, lines)).status == 303
