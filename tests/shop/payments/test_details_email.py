@@ -134,7 +134,11 @@ def test_no_transfer_is_requested_before_a_handover(
     run(env, SetInvoiceSettings, automatic=True)
     run(env, AddPaymentMethod, method={"kind": method})
     run(env, SetShippingMethod, name="van", fee_minor=0, currency="EUR")
-    limit = {"max_total_minor": 1_000, "currency": "EUR", "shipping_method": "van" if method == "door" else PICKUP_METHOD_NAME}
+    limit = {
+        "max_total_minor": 1_000,
+        "currency": "EUR",
+        "shipping_method": "van" if method == "door" else PICKUP_METHOD_NAME,
+    }
     order = env.buy(payment_method=method, price_limit=limit)
     assert env.send_event("anna", order, "shipment", status=status)["invoices"] == []
     if by_hand:
