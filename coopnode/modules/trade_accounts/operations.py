@@ -218,7 +218,12 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
     fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
-    if request.method:
+    if request.method not in ("", "transfer"):
+        home = account.home or context.member_id
+        if home != context.member_id and context.require_state().get_supported_version(home) < 2:
+            raise InvalidInputError(
+                "The customer's site must upgrade to coopnode 0.4 first. Until then, it knows only bank transfers."
+            ).for_field("method")
         fields["method"] = request.method
     now_ms = context.env.now_ms()
     if (paid_ms := parse_payment_time(request.date, now_ms, context.config.zone)) != now_ms:

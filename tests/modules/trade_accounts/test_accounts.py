@@ -25,6 +25,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
@@ -344,3 +345,14 @@ def test_order_on_account_counts_even_if_the_node_has_lost_the_module_state(env:
     env.net["anna"].context.write(lambda tx: tx.connection.execute("DELETE FROM module_states").rowcount)
     env.send_event("bert", order, "place_order")
     assert (get_statuses(env, order), get_balances(env)["balance"]) == (["accepted"], 950)
+
+
+def test_site_on_release_0_3_is_sent_no_field_that_it_refuses(
+    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    set_terms(env, credit_limit="100")
+    monkeypatch.setattr(CoopState, "get_supported_version", lambda *_: 1)
+    with pytest.raises(InvalidInputError, match="must upgrade"):
+        env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount="5", method="cash")
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount="5", method="transfer")
+    assert get_balances(env)["prepaid"] == 500
