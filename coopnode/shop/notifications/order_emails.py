@@ -406,7 +406,8 @@ def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator
             method.name, method.kind, None if has_no_term else method.due_days
         )
         yield format_row(_("Payment method"), description)
-        yield method.text
+        if order.side == OrderSide.BUYER:  # It addresses them.
+            yield method.text
     if payment.awaits_tax and order.side == OrderSide.BUYER:
         yield _("Do not pay yet. The shop will add tax and ask you to approve the new total.")
     elif payment.awaits_stock and payment.status in ("unpaid", "partly_paid") and order.side == OrderSide.BUYER:
