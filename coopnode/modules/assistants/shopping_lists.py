@@ -77,6 +77,7 @@ def _describe_orders(
             "items": order.lines,
             "subtotal": {"amount": subtotals.get((order.member, order.currency), 0), "currency": order.currency},
             "shipping": order.shipping_methods[order.selected_method] if order.total else None,
+            "shipping_methods": order.shipping_methods,
             "total": order.total and {"amount": order.total.minor, "currency": order.currency},
         }
         for order in orders

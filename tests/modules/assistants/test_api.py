@@ -15,9 +15,11 @@ import pytest
 from coopnode.modules.assistants import profiles
 from coopnode.node.runtime.rpc_schemas import DisableFeature, EnableFeature
 from coopnode.shop.moderation.rpc_schemas import HideTarget
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support import interop
 from tests.support.guest_browser import GuestBrowser, input_elements
 from tests.support.html_pages import parse_page
+from tests.support.rpc import rpc
 from tests.support.shop_setup import priced, set_config
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
@@ -152,6 +154,14 @@ async def test_list_buys_the_least_that_can_be_ordered(shop: RunningNode) -> Non
         inputs = input_elements(parse_page(review))
         await guest.post("/cart", [("add", field["value"]) for field in inputs if field.get("name") == "add"])
         assert f"{amount / 100:.2f}" in (await guest.get("/cart")).text
+
+
+async def test_plan_states_each_way_of_delivery(shop: RunningNode) -> None:
+    for name, fee_minor in (("parcel", 490), ("express", 990)):
+        await shop.perform(rpc(SetShippingMethod), name=name, fee_minor=fee_minor, currency="EUR")
+    (order,) = (await call(shop, "plan_shopping_list", text="3 kg gouda"))["orders"]
+    fees = {method["name"]: method["fee"]["minor"] for method in order["shipping_methods"]}
+    assert (fees["parcel"], fees["express"], order["total"]["amount"]) == (490, 990, 5_670 + 490)
 
 
 async def test_uncertain_line_is_a_choice(shop: RunningNode) -> None:
