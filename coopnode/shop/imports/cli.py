@@ -314,6 +314,8 @@ def _apply_change(recipe: Recipe, change: str) -> Recipe:
 
 
 def _print_mapping(table: TableSource, recipe: Recipe, doubts: Mapping[str, str]) -> None:
+    from coopnode.shop.imports.grid.recipes import describe_step
+
     examples = [row.cells for row in islice(table.iter_body(), 3)]
     rows = [
         (
@@ -325,6 +327,8 @@ def _print_mapping(table: TableSource, recipe: Recipe, doubts: Mapping[str, str]
         for index, column in enumerate(table.columns)
     ]
     output.print_table(("column", "field", "check", "example"), rows)
+    for step in recipe.steps:
+        output.print_line(describe_step(step).translate())
 
 
 @define_command(

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import islice
+from itertools import accumulate, islice
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
@@ -19,7 +19,7 @@ from coopnode.node.inventory.fields import normalize_barcode, parse_bool, parse_
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.shop.imports import column_mapping, column_names
 from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.grid.recipes import Recipe, has_heading
+from coopnode.shop.imports.grid.recipes import FillDown, JoinColumns, Recipe, Step, has_heading
 from coopnode.shop.imports.grid.targets import Proposal
 from coopnode.shop.imports.table_sources import TableSource
 
@@ -165,7 +165,8 @@ def propose_recipe(table: TableSource) -> Proposal:
         elif not is_native and (field := _find_rival_field(column)):
             doubts[column.heading.casefold()] = field
     fields = {name: column.field for name, column in zip(table.columns, columns, strict=True)}
-    return Proposal(Recipe(fields, uses_format=is_native and fields == own), doubts)
+    steps = () if is_native else _continue_titles(dict(zip(table.columns, columns, strict=True)))
+    return Proposal(Recipe(fields, steps=steps, uses_format=is_native and fields == own), doubts)
 
 
 def propose_unattended(table: TableSource, ignored: Collection[str] = ()) -> Recipe | None:
@@ -185,7 +186,7 @@ def propose_unattended(table: TableSource, ignored: Collection[str] = ()) -> Rec
         return None if has_rivals or (is_clear and fields == own) else Recipe(fields)
     is_stock_list = "quantity" in chosen and "price" not in proposal.doubts.values()
     if chosen & {"title", "sku"} and (chosen.intersection(column_mapping.PRICE_FIELDS) or is_stock_list):
-        return Recipe(fields)
+        return Recipe(fields, steps=proposal.recipe.steps)
     return None
 
 
@@ -320,6 +321,29 @@ def _find_term_of_sale(column: _Column, columns: list[_Column]) -> str:
     if named := [field for field in _TERMS_OF_SALE if field in column.named_fields and column.may_hold(field)]:
         return named[0]
     return "price" if not price and not column.is_internal and column.is_mostly(_is_money) else ""
+
+
+def _continue_titles(columns: Mapping[str, _Column]) -> tuple[Step, ...]:
+    """Return the steps for a list that names a product once, above the rows for its containers or sizes.
+
+    Exactly one other column must tell those rows apart, and no column may identify them.
+    """
+    by_field = {column.field: name for name, column in columns.items()}
+    if not {"title", "price"} <= by_field.keys() or by_field.keys() & {"sku", "gtin", "variant_name"}:
+        return ()
+    rows = [index for index, cell in enumerate(columns[by_field["price"]].cells) if _is_number(cell)]
+    titles = [columns[by_field["title"]].cells[index] for index in rows]
+    if titles.count("") < max(2, len(rows) / 5) or not titles[0]:  # Fewer may be totals, or mistakes.
+        return ()
+    filled = list(accumulate(titles, lambda above, title: title or above))
+    details = [
+        name
+        for name, column in columns.items()
+        if column.field in ("", "text", "unit", "pack")
+        and all(_is_text(column.cells[index]) or _is_size(column.cells[index]) for index in rows)
+        and len({(title, column.cells[index]) for title, index in zip(filled, rows, strict=True)}) == len(rows)
+    ]
+    return (FillDown(by_field["title"]), JoinColumns(by_field["title"], details[0])) if len(details) == 1 else ()
 
 
 def _check_title(columns: list[_Column]) -> dict[str, str]:

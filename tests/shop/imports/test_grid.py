@@ -94,6 +94,21 @@ def test_order_form_that_names_each_product_once_takes_two_steps(tmp_path: Path)
     assert offers == ["Vin, Bouteille 8.00", "Vin, Carton 45.00", "Huile, Bidon 14.00"]
 
 
+@pytest.mark.parametrize("detail", ["Bidon 5 l", "Bidon 1 l"])
+def test_rows_without_a_name_continue_the_product_above_if_a_column_tells_them_apart(
+    tmp_path: Path, detail: str
+) -> None:
+    rows = f"Vin;Sec;Bouteille 75 cl;8,00\n;;Carton de 6;45,00\nHuile;Vierge;Bidon 1 l;14,00\n;;{detail};62,00"
+    view = upload(tmp_path, f"Produits;Notes;Contenants;Prix TTC\n{rows}".encode()).correct({})
+    if detail == "Bidon 1 l":
+        assert [group.example.column for group in view.groups] == ["produits"]
+    else:
+        assert [offer.partition(" EUR")[0] for offer in list_offers(view)[1::2]] == [
+            "Vin, Carton de 6 45.00",
+            "Huile, Bidon 5 l 62.00",
+        ]
+
+
 def test_sheet_can_be_chosen(tmp_path: Path) -> None:
     path = write_ods(tmp_path / "list.ods", [("sku", "title"), ("A", "Tea")], Jams=[("Name", "Price"), ("Plum", 3)])
     assert list_offers(upload(tmp_path, path.read_bytes()).correct({"sheet": "Jams"})) == ["Plum 3.00 EUR"]
