@@ -30,11 +30,11 @@ BISECTION_STEPS = 3
 class BudgetRelaxation:
     """An assignment of purchases to sellers with a *surcharge* on prices, to steer spending to the budget."""
 
-    def __init__(self, objective: PlanningObjective, penalties: Sequence[int], surcharge: int = 0) -> None:
+    def __init__(self, objective: PlanningObjective, surcharge: int = 0) -> None:
         relaxed = replace(objective, surcharge=surcharge) if surcharge else objective
         self.surcharge = surcharge
         self.money_weight = objective.money_weight + surcharge
-        self.allocation = PurchaseAllocation(relaxed, penalties)
+        self.allocation = PurchaseAllocation(relaxed, objective.penalties)
         self.evaluator = AllocationEvaluator(relaxed)
         self._empty = self.allocation.snapshot()
 
@@ -46,7 +46,7 @@ class BudgetRelaxation:
 
 
 def find_budget_relaxations(
-    objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
+    objective: PlanningObjective, estimate_spending: Callable[[BudgetRelaxation], int]
 ) -> list[BudgetRelaxation]:
     """Find, by bisection, how much dearer all prices must appear for the planner to spend about its budget.
 
@@ -58,16 +58,14 @@ def find_budget_relaxations(
     low = 0.0
     high = INITIAL_MULTIPLIER
     for _ in range(MAX_EXPANSIONS):
-        if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * high))) <= budget:
+        if estimate_spending(BudgetRelaxation(objective, int(objective.money_weight * high))) <= budget:
             break
         low = high
         high = high * MULTIPLIER_GROWTH
     for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
-        if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * middle))) <= budget:
+        if estimate_spending(BudgetRelaxation(objective, int(objective.money_weight * middle))) <= budget:
             high = middle
         else:
             low = middle
-    return [
-        BudgetRelaxation(objective, penalties, int(objective.money_weight * high * scale)) for scale in SURCHARGE_SCALES
-    ]
+    return [BudgetRelaxation(objective, int(objective.money_weight * high * scale)) for scale in SURCHARGE_SCALES]

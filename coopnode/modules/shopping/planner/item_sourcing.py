@@ -101,8 +101,9 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
         required = objective.problem.demands[demand].amount
         penalty = penalties[demand]
         offers = [(seller, offer_index, objective.problem.offers[offer_index]) for seller, offer_index in supply]
+        remainders = _list_remainders([offer for _, _, offer in offers], required)
         options = [
-            _enumerate_options(objective, seller, offer_index, offer, required) for seller, offer_index, offer in offers
+            _enumerate_options(objective, seller, offer_index, required, remainders) for seller, offer_index in supply
         ]
         is_uniform = len({offer.pack_size for _, _, offer in offers}) == 1 and all(
             len(offer.price_tiers) == offer.min_quantity == 1 and required % offer.pack_size == 0
@@ -119,16 +120,44 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
     return solvers
 
 
+def _list_remainders(offers: Iterable[SupplyOffer], required: int) -> set[int]:
+    """Return the amounts that remain after buying as many whole packs as fit from the cheapest offers.
+
+    The offers are taken singly, and one after the other. Sampled quantities alone would overshoot these amounts.
+    """
+    by_price = sorted(offers, key=lambda offer: offer.price_tiers[-1].price_minor / offer.pack_size)
+    remainders = set()
+    remaining = required
+    for offer in by_price[:QUANTITY_SAMPLES]:
+        remaining -= _count_fitting_packs(offer, remaining) * offer.pack_size
+        remainders |= {remaining, required - _count_fitting_packs(offer, required) * offer.pack_size}
+    return remainders - {0}
+
+
+def _count_fitting_packs(offer: SupplyOffer, amount: int) -> int:
+    """Return the most packs that can be ordered without exceeding *amount*."""
+    count = amount // offer.pack_size
+    if offer.stock_quantity is not None:
+        count = min(count, offer.stock_quantity)
+    return count if count >= offer.min_quantity else 0
+
+
 def _enumerate_options(
-    objective: PlanningObjective, seller: int, offer_index: int, offer: SupplyOffer, required: int
+    objective: PlanningObjective, seller: int, offer_index: int, required: int, remainders: set[int]
 ) -> list[PurchaseOption]:
     """Return the numbers of packs worth buying from an offer, with their costs, in ascending order.
 
     More packs than needed are included only if a price tier makes them cheaper in total.
     """
-    counts = sample_quantities(offer, required)
-    starts = (tier.min_quantity for tier in offer.price_tiers if tier.min_quantity >= offer.min_quantity)
-    counts.update(start for start in starts if offer.stock_quantity is None or start <= offer.stock_quantity)
+    offer = objective.problem.offers[offer_index]
+    exact = {tier.min_quantity for tier in offer.price_tiers}
+    for amount in (required, *remainders):
+        exact |= {amount // offer.pack_size, -(-amount // offer.pack_size)}
+    counts = sample_quantities(offer, required) | {
+        count
+        for count in exact
+        if count >= offer.min_quantity and (offer.stock_quantity is None or count <= offer.stock_quantity)
+    }
     best: list[PurchaseOption] = []
     for quantity in sorted(counts, reverse=True):
         lot = PurchaseLot(seller, offer_index, quantity, compute_price_minor(offer, quantity))

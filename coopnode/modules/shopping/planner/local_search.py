@@ -15,8 +15,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from coopnode.modules.shopping.planner.budget_relaxation import BudgetRelaxation, find_budget_relaxations
-from coopnode.modules.shopping.planner.item_sourcing import DemandSourcing, compute_shortfalls
-from coopnode.modules.shopping.planner.missing_item_penalties import compute_search_penalties
+from coopnode.modules.shopping.planner.item_sourcing import DemandSourcing
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective
 from coopnode.modules.shopping.planner.region_rebuild import draw_region_size, rebuild_region
 from coopnode.modules.shopping.planner.route import FIRST_SELLER_NODE, ImprovementEffort, PurchaserTour, TourSnapshot
@@ -80,22 +79,15 @@ class _LocalSearch:
         self._objective = objective
         self._rng = Random(seed)  # noqa: S311  - seeded for reproducibility
         self._route = PurchaserTour(objective)
-        self._penalties = compute_search_penalties(objective, self._route)
-        self._penalty_gaps = [
-            true_penalty - capped_penalty
-            for true_penalty, capped_penalty in zip(objective.penalties, self._penalties, strict=True)
-        ]
-        self._relaxations = [BudgetRelaxation(objective, self._penalties)]
+        self._relaxations = [BudgetRelaxation(objective)]
         self._use_relaxation(self._relaxations[0])
         self._shippers: list[int] = []
         self._open = [False] * len(objective.sellers)
         self._slack = 2 * objective.meter_weight
         """Rounding to meters can make a detour this much shorter than the direct leg."""
-        # Demand without offers costs the same in every plan, so it is excluded from the temperature scale.
+        # Demand beyond all stock costs the same in every plan, so it is excluded from the temperature scale.
         self._fixed_cost = sum(
-            solver.solve(0).cost
-            for solver, supply in zip(self._allocation.solvers, objective.offers_by_demand, strict=True)
-            if not supply
+            penalty * _compute_shortage(objective, demand) for demand, penalty in enumerate(objective.penalties)
         )
 
     def run(self, should_continue: Callable[[int], bool]) -> SearchSolution:
@@ -106,7 +98,7 @@ class _LocalSearch:
         self._noise = 0.0
         budget = self._objective.problem.limits.budget_minor
         if budget is not None and self._estimate_spending(self._relaxation) > budget:
-            self._relaxations = find_budget_relaxations(self._objective, self._penalties, self._estimate_spending)
+            self._relaxations = find_budget_relaxations(self._objective, self._estimate_spending)
             self._switch_relaxation(0)
         best = self._keep_better(self._recreate(), best)
         self._route.improve(self._rng, ImprovementEffort.MEDIUM)
@@ -157,13 +149,8 @@ class _LocalSearch:
     def _build_solution(self, evaluation: AllocationCost | None) -> SearchSolution | None:
         if evaluation is None or not self._route.is_feasible():
             return None
-        # Restore the full penalties for unmet demand.
-        shortfalls = compute_shortfalls(
-            self._objective.problem, [lot for sourcing in evaluation.sourcings for lot in sourcing.lots]
-        )
-        extra_penalty = sum(gap * amount for gap, amount in zip(self._penalty_gaps, shortfalls, strict=True))
         return SearchSolution(
-            evaluation.cost + self._route.cost + extra_penalty,
+            evaluation.cost + self._route.cost,
             tuple(node - FIRST_SELLER_NODE for node in self._route.stops[1:-1]),
             tuple(self._shippers),
             tuple(evaluation.sourcings),
@@ -380,6 +367,17 @@ class _LocalSearch:
         self._route.restore(snapshot.route)
         self._shippers = snapshot.shippers[:]
         self._open = snapshot.is_open[:]
+
+
+def _compute_shortage(objective: PlanningObjective, demand: int) -> int:
+    """Return the amount of a list item that all sellers together cannot supply."""
+    shortage = objective.problem.demands[demand].amount
+    for _, offer_index in objective.offers_by_demand[demand]:
+        offer = objective.problem.offers[offer_index]
+        if offer.stock_quantity is None:
+            return 0
+        shortage -= offer.stock_quantity * offer.pack_size
+    return max(shortage, 0)
 
 
 def _get_temperature(stop_count: int, progress: float) -> float:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, example, given, settings
+from hypothesis import strategies as st
 from msgspec import structs
 
 from benchmarks.planning_problems import generate_problem
@@ -44,6 +45,58 @@ def test_every_plan_is_feasible(problem: PurchaserProblem) -> None:
 @given(problems(sends=False, limited=False))
 def test_small_unconstrained_problems_are_solved_exactly(problem: PurchaserProblem) -> None:
     assert abs(solve_plan(problem, PlanningMode.BEST, iterations=200).cost_minor - optimal_cost(problem)) <= 1
+
+
+@SLOW
+@given(
+    st.integers(1, 400),
+    # Pack size, price, minimum quantity, stock and shipping fee.
+    st.lists(
+        st.tuples(
+            st.sampled_from((1, 1, 2, 6, 10)),
+            st.integers(10, 500),
+            st.integers(1, 3),
+            st.none() | st.integers(3, 300),
+            st.sampled_from((0, 500)),
+        ),
+        min_size=2,
+        max_size=4,
+    ),
+)
+@example(6, [(1, 300, 1, 4, 500), (1, 400, 1, 50, 500)])
+def test_plan_never_costs_more_than_one_seller(amount: int, rows: list[tuple[int, int, int, int | None, int]]) -> None:
+    problem = make_delivery_problem(amount, rows)
+    plan = solve_plan(problem, PlanningMode.DELIVERED, iterations=60)
+    for size, price, minimum, stock, fee in rows:
+        packs = max(-(-amount // size), minimum)
+        if stock is None or packs <= stock:
+            assert not plan.shortfalls
+            assert plan.cost_minor <= packs * price + fee
+
+
+@pytest.mark.parametrize(
+    ("amount", "rows", "quantities"),
+    [
+        (100, [(1, 100, 1, 60, 0), (1, 200, 2, None, 0)], [60, 40]),
+        (75_000, [(1_000, 100, 1, 60, 500), (500, 100, 1, 1_000, 500)], [60, 30]),
+        (200, [(1, 100, 1, 70, 0), (1, 150, 2, 57, 0), (1, 200, 2, None, 0)], [70, 57, 73]),
+    ],
+)
+def test_second_seller_supplies_exactly_the_rest(
+    amount: int, rows: list[tuple[int, int, int, int | None, int]], quantities: list[int]
+) -> None:
+    plan = solve_plan(make_delivery_problem(amount, rows), PlanningMode.DELIVERED, iterations=60)
+    assert [purchase.quantity for purchase in plan.purchases] == quantities
+
+
+def make_delivery_problem(amount: int, rows: list[tuple[int, int, int, int | None, int]]) -> PurchaserProblem:
+    """Return a problem with one indispensable item, and a shop that ships it for each row."""
+    offers = tuple(
+        SupplyOffer(0, shop, size, (SupplyPriceTier(1, price),), minimum, stock)
+        for shop, (size, price, minimum, stock, _) in enumerate(rows)
+    )
+    shops = tuple(PlannerShop(deliveries=(DeliveryRate(fee),)) for *_, fee in rows)
+    return PurchaserProblem((ItemDemand(amount, amount * 10_000),), offers, shops)
 
 
 # Scenario: a baker 1 km and a farm shop 5 km from home, on one road
