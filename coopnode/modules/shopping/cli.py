@@ -200,7 +200,7 @@ def print_plan(plan: TripPlanSchema) -> None:
         )
         _print_items(shipment.items)
     for item in plan.missing:
-        output.print_line(f"Missing: {item.line}. {item.text}")
+        output.print_line(f"{'Partly missing' if item.is_partial else 'Missing'}: {item.line}. {item.text}")
         _print_choices(item.line, item.choices)
         _print_partner(item.line, item.partner)
 

@@ -114,14 +114,16 @@ def describe_unfulfilled(item: UnfulfilledItem) -> str:
     """Explain why a shopping plan does not buy an item in full."""
     if item.match.choices:
         return _("Choose a product for this item first.")
-    if item.is_partial:
-        return _("Only part of this item is available on this trip.")
     labels = {
         ShortfallReason.NO_OFFER: _("Currently unavailable, or no price is listed."),
         ShortfallReason.SOLD_OUT: _("Not enough in stock."),
         ShortfallReason.OUT_OF_REACH: _("Not reachable within the opening hours and the limits you set."),
         ShortfallReason.TOO_EXPENSIVE: _("The detour or shipping for this item would cost more than the item itself."),
     }
+    if item.is_partial:
+        remainder = replace(item.match.required, amount=item.remainder, stated=None)
+        amount = format_required_amount(remainder) or ngettext("{number} pack", "{number} packs", item.remainder)
+        return f"{_('Short by {amount}.', amount=amount)} {labels[item.reason]}"
     return labels[item.reason]
 
 

@@ -35,9 +35,11 @@ class TripItem(Struct, frozen=True):
 
     @property
     def replaced_product(self) -> MatchedProduct | None:
-        """The product that was shown for the line, if this item is another pack of it."""
+        """The product that was shown for the line, if this item is another pack of it with another title."""
         shown = self.match.proposed_product
-        return None if shown is None or self.offer in shown.offers else shown
+        if shown is None or self.offer in shown.offers:
+            return None
+        return None if shown.best_offer.listing["title"] == self.offer.listing["title"] else shown
 
 
 class TripVisit(Struct, frozen=True):
@@ -68,8 +70,13 @@ class UnfulfilledItem(Struct, frozen=True):
 
     match: LineMatch
     reason: ShortfallReason
-    is_partial: bool = False
-    """Whether part of it is bought."""
+    remainder: int = 0
+    """If part of it is bought, the amount that is not, in the unit of `RequiredAmount.amount`."""
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether part of it is bought."""
+        return self.remainder > 0
 
 
 class ShoppingTrip(Struct, frozen=True):
@@ -152,7 +159,7 @@ def build_shopping_trip(
         UnfulfilledItem(
             trip_problem.matches[shortfall.demand],
             shortfall.reason,
-            shortfall.amount < trip_problem.problem.demands[shortfall.demand].amount,
+            shortfall.amount if shortfall.amount < trip_problem.problem.demands[shortfall.demand].amount else 0,
         )
         for shortfall in plan.shortfalls
     ]
