@@ -24,8 +24,7 @@ from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 
 def build_cart_item(offer: SellerOffer) -> CartItem:
     """Return the quantity of an offer that covers its line."""
-    quantity = offer.quantity * (offer.pack.bulk_quantity or 1)
-    return CartItem(bytes.fromhex(offer.listing["member"]), offer.listing["sku"], quantity)
+    return CartItem(bytes.fromhex(offer.listing["member"]), offer.listing["sku"], offer.cart_quantity)
 
 
 def build_trip_cart(trip: ShoppingTrip) -> ShoppingCart:

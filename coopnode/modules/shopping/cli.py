@@ -244,7 +244,8 @@ def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
     offer = product.offers[0]
     more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
     cost = "" if offer.cost is None else offer.cost.text
-    return line.raw, offer.title, offer.quantity_text, cost, offer.member_name + more, product.number
+    title = f"{offer.title} (please check)" if line.is_doubtful else offer.title
+    return line.raw, title, offer.quantity_text, cost, offer.member_name + more, product.number
 
 
 def _load_list_text(state: CliContext, file: str) -> str:

@@ -9,10 +9,11 @@ from coopnode.common.money import format_number
 from coopnode.common.units import US_UNITS, BaseUnit, get_unit_symbol
 from coopnode.modules.shopping.match_models import EXCLUSION_SIGN, MatchedProduct, MatchReason, SellerOffer
 from coopnode.modules.shopping.optimality import OptimalityReport, OptimalityStatus
-from coopnode.modules.shopping.pack_counts import RequiredAmount
+from coopnode.modules.shopping.pack_counts import RequiredAmount, is_sold_by_measure
 from coopnode.modules.shopping.planner.plan import ShortfallReason
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.trip_itinerary import TripItem, UnfulfilledItem
+from coopnode.node.catalog.unit_prices import get_listing_amount
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -26,6 +27,7 @@ _UNITS = {
 _CUSTOMARY_UNITS = frozenset({"LBR", "ONZ", "FOT", "YRD", *US_UNITS, *US_UNITS.values()})
 """Shown as they are, not in metric units."""
 _MILLI_PER_UNIT = 1_000
+_MICRO_PER_MILLI = 1_000
 _BP_PER_PERCENT = 100
 
 
@@ -52,6 +54,7 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
         MatchReason.PACK_TOO_LARGE: _("The smallest pack is much larger than you need."),
         MatchReason.SIZE_UNKNOWN: _("Pack size not specified, so one pack is bought. For more, write “3 packs”."),
         MatchReason.SIZE_ESTIMATED: _("Sold in a different unit, so the quantity is an estimate."),
+        MatchReason.AMOUNT_UNSTATED: _("Sold by measure, not by the piece. Check the amount, or add one to your list."),
         MatchReason.OTHER_PACK_SIZE: _("This is not the size you asked for."),
         MatchReason.EXCLUDED: _("You excluded this product."),
     }
@@ -91,13 +94,15 @@ def format_required_amount(required: RequiredAmount) -> str:
     return "" if required.amount == 1 else ngettext("{number} pack", "{number} packs", required.amount)
 
 
-def format_offer_quantity(offer: SellerOffer, required: RequiredAmount) -> str:
-    """Format the quantity to buy: "2 ×", or an amount for bulk goods."""
-    if offer.pack.bulk_quantity and (unit := offer.listing.get("unit", "")) in _CUSTOMARY_UNITS:
-        return f"{format_number(offer.pack.bulk_quantity)}\u00a0{get_unit_symbol(unit)}"
-    if offer.pack.bulk_quantity:
-        return format_required_amount(RequiredAmount(offer.pack.size, required.measure))
-    return f"{i18n.format_integer(offer.quantity)}\u00a0×"
+def format_offer_quantity(offer: SellerOffer) -> str:
+    """Format the quantity to buy: "2 ×", or an amount for goods that are sold by measure."""
+    contents = get_listing_amount(offer.listing)
+    if contents is None or not (offer.pack.bulk_quantity or is_sold_by_measure(offer.listing)):
+        return f"{i18n.format_integer(offer.quantity)}\u00a0×"
+    if (unit := offer.listing.get("unit", "")) in _CUSTOMARY_UNITS:
+        return f"{format_number(offer.cart_quantity)}\u00a0{get_unit_symbol(unit)}"
+    measure, unit_micro = contents
+    return format_required_amount(RequiredAmount(int(offer.cart_quantity * unit_micro) // _MICRO_PER_MILLI, measure))
 
 
 def format_trip_item(item: TripItem) -> str:
@@ -107,7 +112,7 @@ def format_trip_item(item: TripItem) -> str:
 
 def format_item_quantity(item: TripItem) -> str:
     """Format a trip item's quantity, or its amount for bulk goods."""
-    return format_offer_quantity(replace(item.offer, quantity=item.quantity), item.match.required)
+    return format_offer_quantity(replace(item.offer, quantity=item.quantity))
 
 
 def describe_unfulfilled(item: UnfulfilledItem) -> str:

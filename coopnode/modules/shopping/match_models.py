@@ -12,6 +12,7 @@ from coopnode.modules.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.node.catalog.listing_views import ExternalListing, ListingView
 from coopnode.node.catalog.search.tokenizer import fold_text, tokenize
+from coopnode.protocol.decimals import Quantity
 
 MAX_ALTERNATIVES = 3
 EXCLUSION_SIGN = "-"
@@ -59,13 +60,17 @@ class MatchReason(StrEnum):
     SIZE_UNKNOWN = "size_unknown"
     SIZE_ESTIMATED = "size_estimated"
     """The number of packs rests on a typical density or piece weight."""
+    AMOUNT_UNSTATED = "amount_unstated"
+    """It is sold by measure, and the line gives only a count or no amount."""
     OTHER_PACK_SIZE = "other_pack_size"
     """The line asks for another pack size or length."""
     EXCLUDED = "excluded"
     """The buyer has excluded it."""
 
 
-_QUANTITY_DOUBTS = frozenset({MatchReason.OTHER_MEASURE, MatchReason.SIZE_UNKNOWN, MatchReason.LOW_STOCK})
+_QUANTITY_DOUBTS = frozenset(
+    {MatchReason.OTHER_MEASURE, MatchReason.SIZE_UNKNOWN, MatchReason.AMOUNT_UNSTATED, MatchReason.LOW_STOCK}
+)
 _PRODUCT_DOUBTS = frozenset(
     {
         MatchReason.UNCERTAIN,
@@ -94,6 +99,11 @@ class SellerOffer:
     is_available: bool
     """Whether the seller is believed to have any in stock."""
     distance_m: int | None = None
+
+    @property
+    def cart_quantity(self) -> Quantity:
+        """The quantity in the seller's unit of sale."""
+        return self.quantity * (self.pack.bulk_quantity or 1)
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,7 @@ from coopnode.modules.shopping.match_models import (
 )
 from coopnode.modules.shopping.match_scoring import MatchScore, score_listing
 from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
-from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.product_kinds import get_expected_aisles
 from coopnode.modules.shopping.product_text import analyze_text
@@ -54,7 +54,10 @@ MAX_NEAREST_OFFERS = 8
 _SIZE_REASONS = {
     PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
     PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
+    PackSizeSource.UNMEASURED: MatchReason.AMOUNT_UNSTATED,
 }
+_TRAILING_COUNT = re.compile(r"(\D+) ([1-9]|1[0-2])")
+"""A higher number is more likely a type, as in "Mehl 405"."""
 _COUNT_OR_MODEL = re.compile(r"(?<!\S)[xX]\d+\b")
 _QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
@@ -96,10 +99,10 @@ class ShoppingListMatcher:
         candidates = self.find_candidates(tx, catalog, [line.code], filters) if line.code else []
         if not (candidates := [candidate for candidate in candidates if candidate.score.by_code]):
             candidates = self.find_candidates(tx, catalog, readings, filters)
-        if (model_line := _read_count_as_model(line, candidates)) is not None:
-            match = self.match_line(tx, catalog, model_line, preference, filters)
+        if other_line := _read_count_as_model(line, candidates) or _read_number_as_count(line, candidates):
+            match = self.match_line(tx, catalog, other_line, preference, filters)
             # Preferences are stored under the words as parsed.
-            return replace(match, line=replace(model_line, words=line.words))
+            return replace(match, line=replace(other_line, words=line.words))
         scored = [
             ScoredProduct(product, candidate.score)
             for candidate in candidates
@@ -180,7 +183,7 @@ class ShoppingListMatcher:
     ) -> Iterable[MatchedProduct]:
         search_offers = self._find_offers(tx, number, filters)
         if offers := _build_offers(catalog, required, search_offers):
-            yield _check_stock(MatchedProduct(number, offers, len(search_offers), 100, ()))
+            yield _check_stock(MatchedProduct(number, offers, len(search_offers), 100, _list_size_reasons(offers[0])))
         elif offers := _build_offers(catalog, RequiredAmount(1), search_offers):
             yield _check_stock(MatchedProduct(number, offers, len(search_offers), 100, (MatchReason.OTHER_MEASURE,)))
 
@@ -237,6 +240,20 @@ def _read_count_as_model(line: ShoppingListLine, candidates: Sequence[ScoredCand
     return replace(line, words=f"{rest.words} {token[0]}", quantity=rest.quantity, pack_size=rest.pack_size)
 
 
+def _read_number_as_count(line: ShoppingListLine, candidates: Sequence[ScoredCandidate]) -> ShoppingListLine | None:
+    """Return "milk 2" as "2 milk" if no product has the number, and otherwise None.
+
+    This applies only to food, since "iPhone 12" does not ask for twelve of another model.
+    """
+    match = _TRAILING_COUNT.fullmatch(line.words)
+    if match is None or line.quantity or any(candidate.score.fits for candidate in candidates):
+        return None
+    name = analyze_text(match[1])
+    if name.head is None or not name.words[name.head].is_food:
+        return None
+    return replace(line, words=match[1], quantity=LineQuantity(int(match[2]) * 1_000, "C62"))
+
+
 def _iter_queries(readings: Sequence[str], filters: SearchQuery) -> Iterator[SearchQuery]:
     """Yield ever looser searches: the readings of a line, its head noun, its aisle, and the halves of a compound."""
     query = structs.replace(filters, facets=False, group_variants=False, limit=MAX_CANDIDATES, is_lookup=True)
@@ -289,10 +306,10 @@ def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> Matc
         # Sold by another measure, but one pack may still be useful.
         offer = _build_offer(candidate.listing, RequiredAmount(1), distance_m)
         reasons.append(MatchReason.OTHER_MEASURE)
+    else:
+        reasons += _list_size_reasons(offer)
     if offer is None:
         return None
-    if offer.pack.size_source in _SIZE_REASONS:
-        reasons.append(_SIZE_REASONS[offer.pack.size_source])
     product = MatchedProduct(
         candidate.product.product_id,
         (offer,),
@@ -305,6 +322,11 @@ def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> Matc
         fits=score.fits,
     )
     return product if product.seller_count > 1 else _check_stock(product)
+
+
+def _list_size_reasons(offer: SellerOffer) -> tuple[MatchReason, ...]:
+    reason = _SIZE_REASONS.get(offer.pack.size_source)
+    return () if reason is None else (reason,)
 
 
 def _check_stock(product: MatchedProduct) -> MatchedProduct:

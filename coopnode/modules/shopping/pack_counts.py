@@ -74,6 +74,8 @@ class PackSizeSource(StrEnum):
     """Converted from another measure by a typical density or piece weight."""
     UNKNOWN = "not"
     """One pack is assumed to cover the line."""
+    UNMEASURED = "unmeasured"
+    """The goods are sold by measure and the line states none, so a kilogram, liter or meter stands in for a pack."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,7 +157,30 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
     if required.us_amount and listing.get("unit") in units.US_UNITS.values():  # a gallon is then the seller's gallon
         pack = _build_pack_option(listing, RequiredAmount(required.us_amount, required.measure))
         return pack and structs.replace(pack, size=ceil(Fraction(pack.size * required.amount, required.us_amount)))
+    if required.measure in (None, BaseUnit.PIECE) and is_sold_by_measure(listing):
+        return _build_counted_option(listing, required)
     return _build_pack_option(listing, required)
+
+
+def is_sold_by_measure(listing: ListingView) -> bool:
+    """Return whether a listing's quantity is a number of kilograms, liters or meters rather than of packs."""
+    if not unit_prices.get_measure_unit(listing):
+        return False
+    is_divisible = unit_prices.get_quantity_step(listing) % 1 != 0
+    return is_divisible or (unit_prices.is_loose(listing) and "pack_milli" not in listing)
+
+
+def _build_counted_option(listing: ListingView, required: RequiredAmount) -> PackOption | None:
+    """Return what to buy of goods that are sold by measure, for a line that counts them or has no amount."""
+    if required.measure is BaseUnit.PIECE and required.piece_weight_g:
+        contents = unit_prices.get_listing_amount(listing)
+        if contents is not None and contents[0] is BaseUnit.KILOGRAM:
+            weight = RequiredAmount(required.amount * required.piece_weight_g, BaseUnit.KILOGRAM)
+            bulk = _build_bulk_pack(listing, contents[1], weight)
+            pieces = max(bulk.size // required.piece_weight_g, required.amount)
+            return structs.replace(bulk, size=pieces, size_source=PackSizeSource.ESTIMATED)
+    pack = _build_pack_option(listing, required)
+    return pack and structs.replace(pack, size_source=PackSizeSource.UNMEASURED)
 
 
 def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOption | None:
@@ -198,6 +223,9 @@ def has_pack_size(listing: ListingView, size: LineQuantity) -> bool:
     """Return whether a listing's pack has exactly the given size."""
     is_us = listing.get("unit") in units.US_UNITS.values()
     expected = unit_prices.get_pack_amount(units.US_UNITS.get(size.unit, size.unit) if is_us else size.unit, size.milli)
+    if expected is not None and expected[0] is BaseUnit.PIECE:
+        pieces = expected[1] // _MICRO_PER_PIECE
+        return pieces == count_pieces(listing, RequiredAmount(pieces, BaseUnit.PIECE))
     return expected is not None and expected == get_contents(listing)
 
 

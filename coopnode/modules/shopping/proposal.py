@@ -37,6 +37,7 @@ _LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
 _UNSUITABLE_PACKS = frozenset(
     {MatchReason.PACK_TOO_SMALL, MatchReason.PACK_TOO_LARGE, MatchReason.OTHER_PACK_SIZE, MatchReason.OTHER_MEASURE}
 )
+_UNSIZED_PACKS = frozenset({MatchReason.SIZE_UNKNOWN, MatchReason.AMOUNT_UNSTATED, MatchReason.OTHER_MEASURE})
 
 
 class ScoredProduct(NamedTuple):
@@ -165,7 +166,12 @@ def _find_best_packs(ranked: Sequence[MatchedProduct]) -> list[MatchedProduct]:
     if MatchReason.CODE in best.reasons:
         packs = [product for product in packs if MatchReason.CODE in product.reasons]
     packs = [product for product in packs if set(product.missing_words) <= set(best.missing_words)]
-    for reason in (*sorted(_UNSUITABLE_PACKS), MatchReason.UNCERTAIN, MatchReason.SIZE_UNKNOWN):
+    for reason in (
+        *sorted(_UNSUITABLE_PACKS),
+        MatchReason.UNCERTAIN,
+        MatchReason.SIZE_UNKNOWN,
+        MatchReason.AMOUNT_UNSTATED,
+    ):
         packs = [product for product in packs if reason not in product.reasons] or packs
     return packs
 
@@ -219,9 +225,7 @@ def _check_pack_sizes(
     if exact:
         return {product.number: MatchReason.OTHER_PACK_SIZE for product in products if product.number not in exact}
     is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
-    sized = [
-        item for item in products if {MatchReason.SIZE_UNKNOWN, MatchReason.OTHER_MEASURE}.isdisjoint(item.reasons)
-    ]
+    sized = [item for item in products if _UNSIZED_PACKS.isdisjoint(item.reasons)]
     min_surplus = min((_get_surplus_ratio(required, product) for product in sized), default=1.0)
     min_cost_minor = min((product.best_offer.cost_minor or 0 for product in sized), default=0)
     objections = {}

@@ -7,7 +7,6 @@ from coopnode.modules.shopping.filters import format_cart_offer
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
-from coopnode.modules.shopping.pack_counts import RequiredAmount
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, TripItem
 from coopnode.node.catalog.listing_views import require_price
 from coopnode.node.catalog.schemas import PriceSchema
@@ -26,7 +25,7 @@ def serialize_line_match(match: LineMatch) -> schemas.ListLineSchema:
         found=bool(match.acceptable_products),
         choices=tuple(str(product.number) for product in match.choices),
         is_stale=match.is_stale,
-        products=tuple(_serialize_product(product, match.required) for product in match.products),
+        products=tuple(_serialize_product(product) for product in match.products),
         cart_item=format_cart_offer(match.proposed_product.best_offer) if match.proposed_product else "",
         is_doubtful=match.is_doubtful,
         alternatives=tuple(str(product.number) for product in match.alternatives),
@@ -78,7 +77,7 @@ def serialize_trip(trip: ShoppingTrip) -> schemas.TripPlanSchema:
                 line=item.match.line.raw,
                 reason="needs_choice" if item.match.choices else item.reason.value,
                 key=get_line_key(item.match.line),
-                choices=tuple(_serialize_product(product, item.match.required) for product in item.match.choices),
+                choices=tuple(_serialize_product(product) for product in item.match.choices),
                 is_partial=item.is_partial,
                 text=labels.describe_unfulfilled(item),
                 partner=_serialize_partner(item.match),
@@ -101,7 +100,7 @@ def _serialize_optimality(report: OptimalityReport, currency: str) -> schemas.Op
     return schemas.OptimalityGapSchema(status=report.status.value, max_saving=gap, text=text)
 
 
-def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> schemas.ListCandidateSchema:
+def _serialize_product(product: MatchedProduct) -> schemas.ListCandidateSchema:
     return schemas.ListCandidateSchema(
         number=str(product.number),
         is_acceptable=product.is_acceptable,
@@ -110,7 +109,7 @@ def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> sch
         missing_words=product.missing_words,
         seller_count=product.seller_count,
         offers=tuple(
-            _serialize_offer(offer, required)
+            _serialize_offer(offer)
             for offer in share_first_page(product.offers, MAX_OFFERS, lambda offer: offer.listing["member"])[
                 :MAX_OFFERS
             ]
@@ -118,7 +117,7 @@ def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> sch
     )
 
 
-def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> schemas.ListOfferSchema:
+def _serialize_offer(offer: SellerOffer) -> schemas.ListOfferSchema:
     price = offer.listing["price"]
     cost_minor = offer.cost_minor
     return schemas.ListOfferSchema(
@@ -127,7 +126,7 @@ def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> schemas.Li
         sku=offer.listing["sku"],
         title=offer.listing["title"],
         quantity=offer.quantity,
-        quantity_text=labels.format_offer_quantity(offer, required),
+        quantity_text=labels.format_offer_quantity(offer),
         cost=None if price is None or cost_minor is None else PriceSchema.from_minor(cost_minor, price["currency"]),
         in_stock=offer.is_available,
         distance_m=offer.distance_m,

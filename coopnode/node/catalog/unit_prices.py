@@ -86,12 +86,16 @@ def get_quantity_step(listing: ListingDetails) -> Quantity:
     """
     if "quantity_step" in listing:
         return decode_decimal(listing["quantity_step"])
-    is_loose = (
-        get_measure_unit(listing)
+    return Decimal("0.001") if is_loose(listing) else 1
+
+
+def is_loose(listing: ListingDetails) -> bool:
+    """Return whether a listing is priced per kilogram, liter or meter, and nothing shows that it is packaged."""
+    return (
+        bool(get_measure_unit(listing))
         and not (listing.get("gtin") or listing.get("deposit_minor"))
         and parse_title_amount(listing["title"].casefold()) is None
     )
-    return Decimal("0.001") if is_loose else 1
 
 
 def is_weighed_out(listing: ListingDetails) -> bool:

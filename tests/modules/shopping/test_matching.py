@@ -116,7 +116,7 @@ def test_purchase_quantity_is_formatted(
 ) -> None:
     match = shops.match(words, required)
     assert match.proposed_product is not None
-    assert shopping_labels.format_offer_quantity(match.proposed_product.best_offer, match.required) == expected
+    assert shopping_labels.format_offer_quantity(match.proposed_product.best_offer) == expected
 
 
 @pytest.mark.parametrize(

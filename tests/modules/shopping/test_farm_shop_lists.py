@@ -1,0 +1,68 @@
+"""Tests for shopping lists in a farm shop, which sells by weight and charges deposits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.modules.shopping import labels
+from tests.modules.shopping.builders import ShoppingScenario, open_scenario
+from tests.support.web_harness import LocalCoop, listing_record
+
+
+def make_record(sku: str, title: str, price_minor: int, **fields: Any) -> Any:
+    return listing_record(sku, title, language="de", price_minor=price_minor, currency="EUR", **fields)
+
+
+def create_coop(path: Path) -> LocalCoop:
+    coop = LocalCoop(path)
+    farm, _ = coop.create("Hofladen", "Imkerei")
+    farm.publish_records(
+        [
+            make_record("gouda", "Gouda jung", 1_590, unit="KGM"),
+            make_record("berg", "Bergkäse", 2_490, unit="KGM", pack_milli=1_000),
+            make_record("tomate", "Tomaten", 490, unit="KGM"),
+            make_record("seil", "Seil", 120, unit="MTR", quantity_step=1),
+            make_record("mehl", "Weizenmehl 1 kg", 150, unit="KGM"),
+            make_record("milch", "Vollmilch 3,8 %, 1 l", 169, unit="C62", deposit_minor=15),
+            make_record("eier10", "Eier Freiland, 10 Stück", 420, unit="C62"),
+            make_record("eier6", "Eier Freiland, 6 Stück", 270, unit="C62"),
+        ]
+    )
+    coop.sync()
+    return coop
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario]:
+    with open_scenario(tmp_path_factory.mktemp("farm"), create_coop) as scenario:
+        yield scenario
+
+
+@pytest.mark.parametrize(
+    ("text", "quantity", "cost_minor", "is_doubtful"),
+    [
+        ("6 Scheiben Gouda", "1 kg", 1_590, True),
+        ("1 Stück Bergkäse", "1 kg", 2_490, True),
+        ("2 Stück Gouda", "2 kg", 3_180, True),
+        ("2 Packungen Gouda", "2 kg", 3_180, True),
+        ("Gouda", "1 kg", 1_590, True),
+        ("3 Rollen Seil", "3 m", 360, True),
+        ("200 g Gouda", "200 g", 318, False),
+        ("4 Tomaten", "400 g", 196, False),
+        ("2 Weizenmehl", "2 ×", 300, False),
+        ("Milch 2", "2 ×", 338, False),
+        ("2 Eier Freiland 10 Stück", "2 ×", 840, False),
+    ],
+)
+def test_count_is_never_silently_read_as_a_measure(
+    shop: ShoppingScenario, text: str, quantity: str, cost_minor: int, is_doubtful: bool
+) -> None:
+    match = shop.match_text(text)
+    assert match.proposed_product is not None
+    offer = match.proposed_product.best_offer
+    shown = labels.format_offer_quantity(offer).replace("\u00a0", " ")
+    assert (shown, offer.cost_minor, match.is_doubtful) == (quantity, cost_minor, is_doubtful)
