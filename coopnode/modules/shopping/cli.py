@@ -16,6 +16,7 @@ from coopnode.modules.shopping import rpc_schemas
 from coopnode.modules.shopping.schemas import (
     ListCandidateSchema,
     ListLineSchema,
+    ListOfferSchema,
     PartnerListingSchema,
     TripModeName,
     TripPlanSchema,
@@ -215,7 +216,7 @@ def _print_choices(line: str, choices: Sequence[ListCandidateSchema]) -> None:
         output.print_line(f"Choose with `coopnode shopping-list set-preference {shlex.quote(line)} --only NUMBER`:")
     for product in choices:
         offer = product.offers[0]
-        cost = offer.cost.text if offer.cost else "price on request"
+        cost = _format_cost(offer) or "price on request"
         output.print_line(f"   {product.number}  {offer.quantity_text} {offer.title}, {cost}, {offer.member_name}")
 
 
@@ -243,9 +244,14 @@ def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
     product = line.products[0]
     offer = product.offers[0]
     more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
-    cost = "" if offer.cost is None else offer.cost.text
     title = f"{offer.title} (please check)" if line.is_doubtful else offer.title
-    return line.raw, title, offer.quantity_text, cost, offer.member_name + more, product.number
+    return line.raw, title, offer.quantity_text, _format_cost(offer), offer.member_name + more, product.number
+
+
+def _format_cost(offer: ListOfferSchema) -> str:
+    if offer.cost is None:
+        return ""
+    return f"{offer.cost.text} + {offer.deposit.text} deposit" if offer.deposit else offer.cost.text
 
 
 def _load_list_text(state: CliContext, file: str) -> str:

@@ -128,7 +128,7 @@ def describe_unfulfilled(item: UnfulfilledItem) -> str:
     if item.is_partial:
         remainder = replace(item.match.required, amount=item.remainder, stated=None)
         amount = format_required_amount(remainder) or ngettext("{number} pack", "{number} packs", item.remainder)
-        return f"{_('Short by {amount}.', amount=amount)} {labels[item.reason]}"
+        return _("Short by {amount}.", amount=amount) + " " + labels[item.reason]
     return labels[item.reason]
 
 

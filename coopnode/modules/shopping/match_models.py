@@ -105,6 +105,16 @@ class SellerOffer:
         """The quantity in the seller's unit of sale."""
         return self.quantity * (self.pack.bulk_quantity or 1)
 
+    @property
+    def deposit_minor(self) -> int:
+        """The deposit for all packs."""
+        return int(self.listing.get("deposit_minor", 0) * self.cart_quantity)
+
+    @property
+    def outlay_minor(self) -> int:
+        """The cost with the deposit, by which offers are compared. 0 if the price is on request."""
+        return 0 if self.cost_minor is None else self.cost_minor + self.deposit_minor
+
 
 @dataclass(frozen=True, slots=True)
 class MatchedProduct:

@@ -372,7 +372,7 @@ def _offer_sort_key(offer: SellerOffer) -> tuple[bool, bool, bool, int, int, str
         not offer.is_available,
         not has_enough,
         offer.cost_minor is None,
-        offer.cost_minor or 0,
+        offer.outlay_minor,
         offer.distance_m or 0,
         *listing_id,
     )

@@ -151,7 +151,7 @@ def build_trip_problem(
         [
             sellers[seller_index[listed_offer.listing["member"]]]
             for _, listed_offer in candidates
-            if (listed_offer.cost_minor or 0) <= demand.penalty_minor
+            if listed_offer.outlay_minor <= demand.penalty_minor
         ]
         for demand, candidates in zip(demands, pruned, strict=True)
     ]
@@ -264,7 +264,7 @@ def _prune_sellers(
     widest = set(sorted(coverage, key=lambda member: (-len(coverage[member]), member))[:WIDEST_COVERAGE])
     picked: list[set[str]] = []
     for candidates in choices:
-        cheap = sorted(candidates, key=lambda candidate: candidate[1].cost_minor or 0)[:CHEAPEST]
+        cheap = sorted(candidates, key=lambda candidate: candidate[1].outlay_minor)[:CHEAPEST]
         near = sorted(candidates, key=lambda candidate: candidate[1].distance_m or 0)[:NEAREST]
         picked.append({offer.listing["member"] for _, offer in (*cheap, *near)})
     pick_counts = Counter(member for members in picked for member in members)
@@ -282,7 +282,11 @@ def _prune_sellers(
 
 def _build_offer(demand: int, shop: int, seller_offer: SellerOffer, rank: int) -> SupplyOffer:
     pack = seller_offer.pack
-    return SupplyOffer(demand, shop, pack.size, pack.price_tiers, pack.min_quantity, seller_offer.stock_quantity, rank)
+    # A deposit counts against an offer, but not toward a minimum order or free shipping.
+    surcharge_minor = rank + seller_offer.deposit_minor // seller_offer.quantity
+    return SupplyOffer(
+        demand, shop, pack.size, pack.price_tiers, pack.min_quantity, seller_offer.stock_quantity, surcharge_minor
+    )
 
 
 def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, SellerOffer]]) -> ItemDemand:
@@ -293,7 +297,7 @@ def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, S
     costs: dict[str, int] = {}
     for _, offer in candidates:
         member = offer.listing["member"]
-        cost = offer.cost_minor or 0
+        cost = offer.outlay_minor
         costs[member] = min(cost, costs.get(member, cost))
     median = sorted(costs.values())[len(costs) // 2]
     # Kilograms say nothing about a number of bottles, so such a product is bought once.

@@ -106,11 +106,11 @@ def _find_other_kind(best: MatchedProduct, ranked: Sequence[ScoredProduct]) -> M
 def _check_prices(packs: Sequence[MatchedProduct], peers: Sequence[MatchedProduct]) -> dict[int, MatchReason]:
     """Return the reason, by product number, against each of the best match's packs that is unusually expensive."""
     # Sellers write their own titles, so the bare "Honey" must not win at any price unnoticed.
-    costs = [cost for product in peers if product not in packs and (cost := product.best_offer.cost_minor)]
+    costs = [cost for product in peers if product not in packs and (cost := product.best_offer.outlay_minor)]
     if not costs:
         return {}
     max_cost_minor = _MAX_PRICE_RATIO * median_low(costs)
-    return {item.number: MatchReason.OVERPRICED for item in packs if (item.best_offer.cost_minor or 0) > max_cost_minor}
+    return {item.number: MatchReason.OVERPRICED for item in packs if item.best_offer.outlay_minor > max_cost_minor}
 
 
 def _mix_categories(best: MatchedProduct, ranked: Sequence[ScoredProduct]) -> list[MatchedProduct]:
@@ -194,8 +194,8 @@ def _add_reason(product: MatchedProduct, reason: MatchReason | None) -> MatchedP
 
 
 def _get_cost_key(product: MatchedProduct) -> tuple[bool, bool, int]:
-    cost_minor = product.best_offer.cost_minor
-    return cost_minor is None, MatchReason.LOW_STOCK in product.reasons, cost_minor or 0
+    offer = product.best_offer
+    return offer.cost_minor is None, MatchReason.LOW_STOCK in product.reasons, offer.outlay_minor
 
 
 def _find_portions(line: ShoppingListLine, required: RequiredAmount, products: Sequence[MatchedProduct]) -> set[int]:
@@ -227,11 +227,11 @@ def _check_pack_sizes(
     is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
     sized = [item for item in products if _UNSIZED_PACKS.isdisjoint(item.reasons)]
     min_surplus = min((_get_surplus_ratio(required, product) for product in sized), default=1.0)
-    min_cost_minor = min((product.best_offer.cost_minor or 0 for product in sized), default=0)
+    min_cost_minor = min((product.best_offer.outlay_minor for product in sized), default=0)
     objections = {}
     for product in sized:
         pack = product.best_offer.pack
-        is_costly = (product.best_offer.cost_minor or 0) > _MAX_SURPLUS_RATIO * min_cost_minor
+        is_costly = product.best_offer.outlay_minor > _MAX_SURPLUS_RATIO * min_cost_minor
         if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_quantity:
             objections[product.number] = MatchReason.OTHER_PACK_SIZE
         elif is_costly and _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):

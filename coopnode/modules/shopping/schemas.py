@@ -96,6 +96,7 @@ class ListOfferSchema(ApiResponse, frozen=True, kw_only=True):
     quantity: Annotated[int, describe_field("Units needed to cover the requested amount.")]
     quantity_text: Annotated[str, describe_field("Formatted for display: 2 ×, 1.5 kg.")]
     cost: Annotated[PriceSchema | None, describe_field("Total for all units; null if the price is on request.")]
+    deposit: Annotated[PriceSchema | None, describe_field("For all units, on top of `cost`.")] = None
     in_stock: bool
     distance_m: int | None
 

@@ -128,6 +128,9 @@ def _serialize_offer(offer: SellerOffer) -> schemas.ListOfferSchema:
         quantity=offer.quantity,
         quantity_text=labels.format_offer_quantity(offer),
         cost=None if price is None or cost_minor is None else PriceSchema.from_minor(cost_minor, price["currency"]),
+        deposit=PriceSchema.from_minor(offer.deposit_minor, price["currency"])
+        if price and offer.deposit_minor
+        else None,
         in_stock=offer.is_available,
         distance_m=offer.distance_m,
     )

@@ -145,7 +145,10 @@ class ProductSchema(OfferSchema, frozen=True, kw_only=True):
     ]
     offer_count: Annotated[int, describe_field("Number of offers on this node, including this one.")]
     variant_count: Annotated[int, describe_field("Number of this seller's variants that the result stands for.")] = 1
-    lowest_price: Annotated[PriceSchema | None, describe_field("The lowest price among the offers and variants.")]
+    lowest_price: Annotated[
+        PriceSchema | None,
+        describe_field("The lowest price among the offers and variants, with any deposit above three times it."),
+    ]
     score_components: tuple[ScoreComponentSchema, ...]
 
 

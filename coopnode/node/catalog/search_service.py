@@ -36,6 +36,7 @@ from coopnode.node.catalog.models import (
     SearchSort,
 )
 from coopnode.node.catalog.queries import CatalogReader, get_category_tree
+from coopnode.node.catalog.search.documents import HIGH_DEPOSIT
 from coopnode.node.catalog.search.indexer import SearchIndexer
 from coopnode.node.catalog.search.ranking_context import RankingContext
 from coopnode.node.catalog.search.seller_ranking_factors import SellerSignalsCache, compute_distance_m
@@ -204,6 +205,11 @@ class SearchService:
                 if total := self.search(tx, query).total:
                     counts[category.id] = total
         return counts
+
+    def count_high_deposits(self, tx: Transaction) -> int:
+        """Count the listings stored on this node whose deposit is far above their price. Raises CorruptIndexError."""
+        query = SearchQuery(attributes=(HIGH_DEPOSIT,))
+        return self._indexer.index.search(query, 1, 0, self._build_ranking_context(tx, query)).total
 
     def search_listings(self, tx: Transaction, query: SearchQuery, limit: int, offset: int) -> ListingHits:
         """Return the listings that match *query*, not grouped by product.

@@ -20,7 +20,10 @@ from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
 from coopnode.node.catalog.listing_views import PriceView
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.limits import MAX_PRICE_MINOR
 
+MAX_DEPOSIT_RATIO = 3
+"""Real deposits reach about this many times the price, as for a bottle of water or of gas."""
 _TITLE_AMOUNT_PATTERN = re.compile(r"(\d\d*)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
 """Starts with a single digit, which lets the search skip ahead."""
 _US_PRICE_UNITS = {
@@ -121,6 +124,17 @@ def format_price(minor: int, currency: str, base_quantity: int) -> PriceView:
 def to_piece_price(price_minor: int, listing: ListingDetails) -> int:
     """Convert one of a listing's prices to that of a single unit, rounded up, for uses that know no base quantity."""
     return -(-price_minor // int(listing.get("base_quantity", 1)))
+
+
+def get_compared_price(price_minor: int, deposit_minor: int, base_quantity: int) -> int:
+    """Return the price of *base_quantity* units as search compares it (ranking.md, "Deposits").
+
+    A seller could otherwise win every comparison by moving the price into the deposit.
+    """
+    deposits_minor = deposit_minor * base_quantity
+    if deposits_minor <= MAX_DEPOSIT_RATIO * price_minor:
+        return price_minor
+    return min(price_minor + deposits_minor, MAX_PRICE_MINOR)
 
 
 def parse_title_amount(title: str) -> BaseAmount | None:

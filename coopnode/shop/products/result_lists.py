@@ -19,7 +19,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.units import get_unit_symbol
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
-from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
+from coopnode.node.catalog.unit_prices import get_compared_price, get_measure_unit, get_quantity_step
 from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.products.placeholders import render_product_placeholder
 from coopnode.shop.site import filters
@@ -135,11 +135,9 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
 
 def _render_add_button(item: ProductCard, button_id: str, label: str, action: str) -> str:
     """Render the button, unless the buyer has to choose a variant or the card shows another offer's price."""
-    price = item["price"]
-    lowest_minor = item["lowest_price_minor"]
-    if not price or item.get("variant_count", 1) > 1 or is_sold_out(item):
+    if not item["price"] or item.get("variant_count", 1) > 1 or is_sold_out(item):
         return ""
-    if item["offer_count"] > 1 and lowest_minor is not None and lowest_minor < price["minor"]:
+    if _find_lower_price(item) is not None:
         return ""
     value = escape(f"{item['member']}:{item.get('min_quantity', item.get('quantity_step', 1))}:{item['sku']}")
     # Browsers keep the fragment across the redirect, so the page comes back at this card.
@@ -157,25 +155,33 @@ def _render_badge(badge: Json) -> str:
     return f'<bdi class="status success" title="{_escape(attestations)}">{_escape(badge["label"])}</bdi>'
 
 
-def _render_price(item: ProductCard) -> str:
+def _find_lower_price(item: ProductCard) -> int | None:
+    """Return the lowest price of the card's other offers and variants, if it is below that of its own listing."""
     price = item["price"]
     lowest_minor = item["lowest_price_minor"]
+    if not price or lowest_minor is None or item["offer_count"] + item.get("variant_count", 1) <= 2:
+        return None
+    own_minor = get_compared_price(price["minor"], item.get("deposit_minor", 0), item.get("base_quantity", 1))
+    return lowest_minor if lowest_minor < own_minor else None
+
+
+def _render_price(item: ProductCard) -> str:
+    price = item["price"]
     if not price:
         return f'<span class="price none">{_escape(_("Price on request"))}</span>'
-    if (
-        item["offer_count"] + item.get("variant_count", 1) > 2
-        and lowest_minor is not None
-        and lowest_minor < price["minor"]
-    ):
+    if (lowest_minor := _find_lower_price(item)) is not None:
         lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
-        return f'<span class="price">{_escape(lowest)}</span>'
+        text = f'<span class="price">{_escape(lowest)}</span>'
+        if item.get("deposit_minor"):  # The index does not have the cheapest offer's own deposit.
+            note = _("plus any deposit")
+            text += f' <span class="small muted">{_escape(note)}</span>'
+        return text
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
     if (unit := get_measure_unit(item)) and get_quantity_step(item) % 1 and "base_quantity" not in price:
         text += f" / {get_unit_symbol(unit)}"
     if item.get("tax_included") is False and "tax_category" not in item:
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'
-    if deposit_minor := item.get("deposit_minor"):
-        deposit = _("plus {price} refundable deposit", price=format_money(deposit_minor, price["currency"]))
+    if deposit := filters.format_deposit(item):
         text += f' <span class="small muted">{_escape(deposit)}</span>'
     if crossed_out := filters.get_crossed_out_price(item):
         label = _escape(_("Regular price"))

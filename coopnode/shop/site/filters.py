@@ -139,6 +139,15 @@ def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
     return compute_total([(line, quantity)]).total_minor
 
 
+def format_deposit(listing: ListingView, quantity: Quantity = 1) -> str:
+    """Return the note on the deposit that belongs beside the price of *quantity* units, or "" if there is none."""
+    price = listing["price"]
+    deposit_minor = int(listing.get("deposit_minor", 0) * quantity)
+    if not (price and deposit_minor):
+        return ""
+    return _("plus {price} refundable deposit", price=format_money(deposit_minor, price["currency"]))
+
+
 def format_unit_price(listing: ListingView) -> str:
     """Format the price per kilogram, pound, piece or the like, or "" if it is unknown or equals the price."""
     content = unit_prices.get_comparison_amount(listing, is_us=i18n.get_country() == "US")
@@ -446,6 +455,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "decision_class": format_decision_class,
     "markdown": render_markdown,
     "delivered_price": estimate_delivered_price,
+    "deposit_note": format_deposit,
     "direction": get_text_direction,
     "distance": format_distance,
     "weight": format_weight,

@@ -11,6 +11,9 @@ from msgspec.structs import asdict
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search.documents import HIGH_DEPOSIT
+from coopnode.node.catalog.search.index import CorruptIndexError
+from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.governance.public_views import PublicGovernanceView
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
@@ -49,6 +52,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "fee": PublicGovernanceView(tx, node.context, catalog).get_policy("fee_bp"),
                 "year": report.first_month // 100,
                 "period": period,
+                "high_deposit_count": count_high_deposits(tx),
+                "high_deposit_path": f"/?q=&{urlencode({'attributes': ':'.join(HIGH_DEPOSIT)})}",
                 "own_totals": [
                     (currency, row)
                     for currency in report.currencies
@@ -63,6 +68,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             }
 
         return build
+
+    def count_high_deposits(tx: Transaction) -> int:
+        try:
+            return SearchService(node.indexer, node.context).count_high_deposits(tx)
+        except CorruptIndexError:  # The treasury must stay usable while the index is rebuilt.
+            return 0
 
     async def request_proof(request: web.Request, form: Form) -> web.StreamResponse:
         """Request proof of a disputed trade."""

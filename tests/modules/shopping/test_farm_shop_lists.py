@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from coopnode.modules.shopping import labels
+from coopnode.modules.shopping import labels, problem_builder, views
+from coopnode.modules.shopping.planner.problem import PlanningMode
+from coopnode.modules.shopping.planner.solve import solve_plan
+from coopnode.node.catalog.shipping_terms import ShippingTerms
 from tests.modules.shopping.builders import ShoppingScenario, open_scenario
 from tests.support.web_harness import LocalCoop, listing_record
 
@@ -19,7 +23,7 @@ def make_record(sku: str, title: str, price_minor: int, **fields: Any) -> Any:
 
 def create_coop(path: Path) -> LocalCoop:
     coop = LocalCoop(path)
-    farm, _ = coop.create("Hofladen", "Imkerei")
+    farm, rival = coop.create("Hofladen", "Imkerei")
     farm.publish_records(
         [
             make_record("gouda", "Gouda jung", 1_590, unit="KGM"),
@@ -30,8 +34,10 @@ def create_coop(path: Path) -> LocalCoop:
             make_record("milch", "Vollmilch 3,8 %, 1 l", 169, unit="C62", deposit_minor=15),
             make_record("eier10", "Eier Freiland, 10 Stück", 420, unit="C62"),
             make_record("eier6", "Eier Freiland, 6 Stück", 270, unit="C62"),
+            make_record("honig", "Waldhonig 500 g", 800),
         ]
     )
+    rival.publish_records([make_record("honig", "Waldhonig 500 g", 1, deposit_minor=999)])
     coop.sync()
     return coop
 
@@ -66,3 +72,20 @@ def test_count_is_never_silently_read_as_a_measure(
     offer = match.proposed_product.best_offer
     shown = labels.format_offer_quantity(offer).replace("\u00a0", " ")
     assert (shown, offer.cost_minor, match.is_doubtful) == (quantity, cost_minor, is_doubtful)
+
+
+def test_price_moved_into_the_deposit_wins_neither_list_nor_plan(shop: ShoppingScenario) -> None:
+    match = shop.match_text("2 Waldhonig")
+    offers = views.serialize_line_match(match).products[0].offers
+    assert [(offer.member_name, offer.deposit and offer.deposit.minor) for offer in offers] == [
+        ("Hofladen", None),
+        ("Imkerei", 1_998),
+    ]
+    parcel = ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR")
+    trip = problem_builder.build_trip_problem(
+        [match],
+        lambda member: problem_builder.TripSeller(member, "", None, "", "DE", (parcel,)),
+        problem_builder.TripOptions(),
+        datetime(2027, 3, 12),  # noqa: DTZ001 - (local time)
+    )
+    assert solve_plan(trip.problem, PlanningMode.DELIVERED, iterations=20).goods_minor == 1_600

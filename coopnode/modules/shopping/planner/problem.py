@@ -66,7 +66,7 @@ class SupplyOffer:
     stock_quantity: int | None = None
     """Packs in stock. None is treated as unlimited."""
     substitution_cost_minor: int = 0
-    """Loss of value per pack compared with the requested product. Part of the objective but never paid."""
+    """Per pack, its deposit and any loss of value. Part of the objective, but not of the price."""
 
 
 class DeliveryRate(Struct, frozen=True):

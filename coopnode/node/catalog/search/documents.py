@@ -15,6 +15,7 @@ from functools import lru_cache, partial
 from hashlib import sha256
 
 import msgspec
+from msgspec import structs
 
 from coopnode.common.unicode import normalize_visible
 from coopnode.common.units import BaseUnit
@@ -70,6 +71,9 @@ INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE =
 POSITION = "position"
 DIGEST = "digest"
 
+HIGH_DEPOSIT = ("deposit", "far above the price")
+"""An attribute by which such listings can be filtered, although their sellers have not set it."""
+
 CHECKPOINT = "checkpoint"
 CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
@@ -100,6 +104,7 @@ class SearchableListing(msgspec.Struct, gc=False):
     brand: str = ""
     category: tuple[str, ...] = ()
     currency: str = ""
+    deposit_minor: int = 0
     gtin: str = ""
     language: str = ""
     mpn: str = ""
@@ -109,6 +114,18 @@ class SearchableListing(msgspec.Struct, gc=False):
     text: str = ""
     unit: str = ""
     variant_of: str = ""
+
+    @property
+    def compared_price_minor(self) -> int | None:
+        """The price by which the listing is sorted and filtered."""
+        if self.price_minor is None or not self.deposit_minor:
+            return self.price_minor
+        return unit_prices.get_compared_price(self.price_minor, self.deposit_minor, self.base_quantity)
+
+    @property
+    def has_high_deposit(self) -> bool:
+        """Whether the deposit is so far above the price that it counts as part of it."""
+        return self.compared_price_minor != self.price_minor
 
 
 class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
@@ -211,8 +228,9 @@ def _pair_digests(
     rows: Sequence[tuple[bytes, bytes]], listings: Sequence[SearchableListing], mappings: CategoryMappings
 ) -> Iterable[tuple[int, int]]:
     """Return the `digest` and the `text_digest` of each listing."""
+    # A high deposit adds a term, which repricing would neither add nor remove.
     texts = [
-        (key, _encode_document(msgspec.structs.replace(listing, price_minor=None)))
+        (key, _encode_document(listing if listing.has_high_deposit else structs.replace(listing, price_minor=None)))
         for (key, _), listing in zip(rows, listings, strict=True)
     ]
     return zip(compute_digests(rows, mappings), compute_digests(texts, mappings), strict=True)
@@ -314,8 +332,10 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
 
 
 def _add_prices(document: IndexDocument, listing: SearchableListing) -> None:
-    if (price := listing.price_minor) is None:
+    if (price := listing.compared_price_minor) is None:
         return
+    if price != listing.price_minor:
+        document.terms += " " + attribute_term(*HIGH_DEPOSIT)
     amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
     document.terms += " " + currency_term(listing.currency, None if amount is None else amount[0])
     document.price = -(-price // listing.base_quantity)  # Filters and sorting compare the prices of single units.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from coopnode.common.money import format_minor
 from coopnode.node.catalog.rpc_schemas import SearchListings
 from coopnode.node.catalog.schemas import CoverageSchema, ListingSchema, ListingSearchResponse
 from coopnode.node.cli import output
@@ -49,6 +50,8 @@ def _format_row(listing: ListingSchema) -> tuple[str, ...]:
     quantity = "" if stock is None else output.format_stock(stock.quantity, is_available=stock.available)
     age = output.format_age(listing.age_s if stock is None else stock.age_s)
     price = "" if listing.price is None else listing.price.text
+    if listing.price and listing.deposit_minor:
+        price += f" + {format_minor(listing.deposit_minor, listing.price.currency)} deposit"
     return listing.title, price, quantity, age, listing.member_name, listing.sku
 
 

@@ -420,13 +420,13 @@ def _load_listings(catalog: CatalogReader, offers: Iterable[OfferHit]) -> list[L
 
 
 def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
-    """Sort available listings first, then by price including tax."""
+    """Sort available listings first, then by price including tax and deposit."""
     price = listing["price"]
     return (
         variants.is_sold_out(listing),
         price is None,
         "" if price is None else price["currency"],
-        0 if price is None else get_gross_price_minor(listing),
+        0 if price is None else get_gross_price_minor(listing) + listing.get("deposit_minor", 0),
     )
 
 
