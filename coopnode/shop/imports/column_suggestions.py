@@ -335,7 +335,7 @@ def _continue_titles(columns: Mapping[str, _Column]) -> tuple[Step, ...]:
     titles = [columns[by_field["title"]].cells[index] for index in rows]
     if titles.count("") < max(2, len(rows) / 5) or not titles[0]:  # Fewer may be totals, or mistakes.
         return ()
-    filled = list(accumulate(titles, lambda above, title: title or above))
+    filled = list(accumulate(titles, _continue_text))
     details = [
         name
         for name, column in columns.items()
@@ -344,6 +344,10 @@ def _continue_titles(columns: Mapping[str, _Column]) -> tuple[Step, ...]:
         and len({(title, column.cells[index]) for title, index in zip(filled, rows, strict=True)}) == len(rows)
     ]
     return (FillDown(by_field["title"]), JoinColumns(by_field["title"], details[0])) if len(details) == 1 else ()
+
+
+def _continue_text(above: str, cell: str) -> str:
+    return cell or above
 
 
 def _check_title(columns: list[_Column]) -> dict[str, str]:
