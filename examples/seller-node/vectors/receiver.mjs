@@ -8,6 +8,7 @@ import { decodeIdentity, IdentitySet, verifyAuthor } from "../protocol/identity.
 import { statementOf, statementSlot } from "../protocol/statements.mjs";
 import * as t from "../protocol/types.mjs";
 
+const ADMISSION_GRACE_MS = 7776000000;
 const ZLIB_REASONS = { ERR_BUFFER_TOO_LARGE: "too_large", Z_BUF_ERROR: "truncated" };
 const APPLICATION = t.row({ invitation: statementOf("invitation"), application: statementOf("application") });
 
@@ -38,7 +39,9 @@ export function checkApplication(data, genesis, timeMs) {
   check(genesis.state.members.has(hex(invitation.member)), "invitation_void");
   verifyAuthor(invitation, new IdentitySet(genesis.statements).resolve(invitation.member), "invitation", coopId);
   check(same(application.invitation, statementSlot(invitation)), "invitation_void");
-  check(!invitation.revoked && invitation.until_ms >= timeMs, "invitation_void");
+  const isTimely = BigInt(application.revision) / 1000n <= invitation.until_ms;
+  const graceMs = isTimely && genesis.state.parameter("rules_version") >= 2 ? ADMISSION_GRACE_MS : 0;
+  check(!invitation.revoked && invitation.until_ms >= timeMs - graceMs, "invitation_void");
   const binding = sha256("coopnode/invitation-proof/v1\0", coopId, application.member);
   const isProof = ({ by, next }) => same(sha256(by).subarray(0, 16), invitation.nonce) && same(next, binding);
   check(log.some(isProof), "invitation_void");
