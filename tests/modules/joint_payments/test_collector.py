@@ -804,7 +804,7 @@ def test_buyer_cannot_keep_a_quantity_price_by_declining(coop: CollectingCoop, i
     coop.switch_on("anna")
     assert coop.get_balance(cart) == 1_500 - 3_570
     view = coop.env.view_order("anna", cart.orders["anna"])
-    assert view["next_action"] == "", "the new price needs what is left"
+    assert view["next_action"] == "reject_amendment", "no refund: the new price needs what is left"
     amendment = view["pending_amendment"]["id"]
     send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.REJECT_AMENDMENT, amendment=amendment)
     assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
