@@ -250,7 +250,7 @@ NAMES = st.lists(st.sampled_from(sorted(VALID_LISTING)), unique=True).map(lambda
 CHANGES = st.dictionaries(st.sampled_from(sorted(VALID_LISTING)) | TEXTS | st.just(1), VALUES, max_size=2)
 
 
-@settings(FAST_SETTINGS, max_examples=600)
+@settings(FAST_SETTINGS, max_examples=1_500)
 @given(data=st.builds(pack_record, NAMES, CHANGES, in_order=st.booleans() | st.just(True)))
 @example(msgpack.packb({"attributes": {"b": "", "a": ""}, "title": "x"}))  # Unsorted keys inside a known field.
 @example(msgpack.packb({"title": "x", "zz": {"b": 1, "a": 1}}))  # Unsorted keys inside an unknown field.
