@@ -30,7 +30,7 @@ from coopnode.shop.invoices.models import DocumentFormat, Invoice
 MODEL_KEY = "model"
 MAX_FILE_BYTES = 16 * 1024 * 1024
 """Limit on a decompressed file, since it may come from another node."""
-_DOCUMENT_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
+DOCUMENT_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
 
 
 def render_private_part(invoice: Invoice) -> dict[str, bytes]:
@@ -92,7 +92,7 @@ def list_ignored(tx: Transaction, order: OrderState) -> list[OrderInvoice]:
     numbers = {issued.number for issued in (*order.invoices, *order.credit_notes)}
     ignored = []
     for event in order.history:
-        is_document = event.side is OrderSide.SELLER and event.kind in _DOCUMENT_EVENTS
+        is_document = event.side is OrderSide.SELLER and event.kind in DOCUMENT_EVENTS
         if not is_document or event.body["number"] in numbers:
             continue
         body = event.body

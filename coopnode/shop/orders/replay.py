@@ -38,7 +38,6 @@ _GOODS_EVENTS = (
     OrderEventKind.REQUEST_RETURN,
     OrderEventKind.RECEIVE_RETURN,
 )
-_DOCUMENT_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
 _DERIVED_EVENTS = (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.CONFIRM_FUNDS, OrderEventKind.PAYMENT_RECEIPT)
 _DESCRIPTIVE_FIELDS = ("text", "reason", "method", "paid_ms", "payment_id", "shipped_ms", "eta_ms", "restock")
 """What a person may enter differently when they record the same thing again."""
@@ -136,7 +135,7 @@ class _BranchReplay:
                 return
             if order is None:
                 self._mailbox.send_again(entry)
-            elif kind in _DOCUMENT_EVENTS:
+            elif kind in archive.DOCUMENT_EVENTS:
                 self._add_document(order, entry, is_stored=is_stored)
             elif _is_allowed(order, order.get_side(message.author), body):
                 self._mailbox.send_again(entry)
@@ -256,7 +255,7 @@ def _is_applied(order: OrderState, message: DirectMessage) -> bool:
 
 def _is_recorded(order: OrderState, body: Mapping[str, Any]) -> bool:
     """Return whether an order has the very transaction or document that an event names."""
-    if body.get("event") in _DOCUMENT_EVENTS:
+    if body.get("event") in archive.DOCUMENT_EVENTS:
         documents = (*order.invoices, *order.credit_notes)
         return any((issued.number, issued.issued_ms) == (body["number"], body["issued_ms"]) for issued in documents)
     return (

@@ -165,7 +165,7 @@ def has_place(
     if get_moved_day(order) or get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
     booking = get_booking(order)
-    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
+    if booking is None or is_booked(tx, thread_id, order):
         return booking is not None
     terms = SellerTerms(tx, context, context.member_id)
     schedule = _load_current_schedules(tx, terms).get(booking[0])
@@ -183,7 +183,7 @@ def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, ord
     Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
     """
     booking = get_booking(order)
-    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
+    if booking is None or is_booked(tx, thread_id, order):
         return True
     method, day = booking
     terms = SellerTerms(tx, context, context.member_id)
