@@ -14,8 +14,11 @@ from coopnode.common.i18n import Message, find_zone
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import HOUR_MS
+from coopnode.protocol.messaging.messages import make_thread_id
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
@@ -130,6 +133,21 @@ class StandingOrder(Struct, kw_only=True):
 def get_standing_id(checkout_id: bytes) -> bytes:
     """Return the ID of the standing order that repeats a checkout."""
     return hashlib.sha256(b"standing order" + checkout_id).digest()[:16]
+
+
+def get_thread_subject(context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date) -> bytes:
+    """Return what identifies one seller's order for a date, even if the standing order was edited."""
+    rank = [
+        other for other in standing.drafts if (other.seller, bool(other.stops)) == (draft.seller, bool(draft.stops))
+    ].index(draft)
+    label = f"standing order {standing.standing_id.hex()} {day} {draft.seller.hex()} {bool(draft.stops)} {rank}"
+    return bytes.fromhex(derive_secret(context.keys, label))
+
+
+def get_thread_id(context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date) -> bytes:
+    """Return the ID that one seller's order for a date has, if it was sent."""
+    subject = get_thread_subject(context, standing, draft, day)
+    return make_thread_id(ORDER_MESSAGE_KIND, context.member_id, draft.seller, subject)
 
 
 def is_repeated(tx: Transaction, checkout_id: bytes) -> bool:

@@ -50,6 +50,8 @@ class StandingPartView(Struct, kw_only=True):
     current_total: PriceSchema | None
     """None if the part cannot be ordered as it stands."""
     needs_consent: bool
+    is_awaiting_approval: bool
+    """Whether the last order from this seller is not placed, because the buyer has yet to approve a change."""
 
 
 class StandingOrderView(Struct, kw_only=True):

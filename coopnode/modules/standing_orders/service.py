@@ -31,11 +31,8 @@ from coopnode.node.state.isolation import set_aside
 from coopnode.node.state.jobs import JobKind, in_transaction
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import repeat, report_progress
-from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.tables.jobs import JobRow
-from coopnode.protocol.messaging.messages import make_thread_id
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.shop.buyers import order_history
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import checkout
@@ -184,22 +181,10 @@ def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder)
         raise NodeError("This site does not accept guest orders. Try another member's site.")
 
 
-def _get_thread_subject(context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft) -> bytes:
-    """Return what identifies one seller's order for the next date, even if the standing order was edited."""
-    rank = [
-        other for other in standing.drafts if (other.seller, bool(other.stops)) == (draft.seller, bool(draft.stops))
-    ].index(draft)
-    occasion = f"standing order {standing.standing_id.hex()} {standing.next_date}"
-    label = f"{occasion} {draft.seller.hex()} {bool(draft.stops)} {rank}"
-    return bytes.fromhex(derive_secret(context.keys, label))
-
-
 def _was_sent(tx: Transaction, context: NodeContext, standing: StandingOrder) -> bool:
     """Return whether a seller has returned an order for the next date that this node had forgotten."""
-    subjects = ((draft.seller, _get_thread_subject(context, standing, draft)) for draft in standing.drafts)
-    return any(
-        tx.messages.list_thread(make_thread_id(ORDER_MESSAGE_KIND, context.member_id, *pair)) for pair in subjects
-    )
+    thread_ids = (models.get_thread_id(context, standing, draft, standing.next_date) for draft in standing.drafts)
+    return any(map(tx.messages.list_thread, thread_ids))
 
 
 def _may_be_forgotten(tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft) -> bool:
@@ -212,7 +197,7 @@ def _prepare_draft(
 ) -> SellerOrderDraft:
     """Return a draft for the next date. One that may be forgotten gets a limit that no quote meets, and waits."""
     limit = draft.price_limit
-    subject = _get_thread_subject(context, standing, draft)
+    subject = models.get_thread_subject(context, standing, draft, standing.next_date)
     if limit and _may_be_forgotten(tx, context, standing, draft):
         limit = replace(limit, max_total_minor=-1)
     day = standing.get_delivery_date(draft, standing.next_date, views.find_schedule(tx, context, draft))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import date
 
 from coopnode.modules.companies.tables import CompanyTable
+from coopnode.modules.standing_orders import models
 from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
 from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
 from coopnode.node.catalog.queries import CatalogReader
@@ -12,11 +13,13 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.schedules import DeliverySchedule
 
@@ -88,7 +91,19 @@ def _build_part(
         current_total=current,
         needs_consent=current is not None
         and (current.currency != limit.currency or current.minor > limit.max_total_minor),
+        is_awaiting_approval=_is_awaiting_approval(tx, context, standing, draft),
     )
+
+
+def _is_awaiting_approval(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
+) -> bool:
+    last_day = max((day for day, outcome in standing.history if outcome is models.Outcome.ORDERED), default=None)
+    if last_day is None:
+        return False
+    side = OrderSide.BUYER.value if standing.owner == MEMBER else GUEST_SIDE
+    row = tx.table(OrderTable).get(models.get_thread_id(context, standing, draft, last_day), side)
+    return row is not None and row.status == OrderStatus.QUOTED
 
 
 def _estimate(

@@ -198,8 +198,10 @@ def test_higher_price_needs_consent(site: Site) -> None:
     with pytest.raises(InvalidInputError, match="changed again"):
         site.change("accept_prices", seen)
     site.change("accept_prices", site.view().prices)
+    assert site.view().parts[0].is_awaiting_approval, "agreeing applies to later orders"
     site.run_at("2027-04-03 04:00Z")
     site.run_at("2027-04-05 04:00Z")
+    assert not site.view().parts[0].is_awaiting_approval
     assert site.list_sales() == [FIRST, ("quoted", 600, ""), ("accepted", 600, "2027-04-06")]
 
 
