@@ -412,7 +412,9 @@ def place_order(
     if "collector" in body and method["kind"] not in events.KINDS_WITHOUT_ADDRESS:
         raise InvalidInputError("These goods are part of a combined delivery. Cancel it to have them sent separately.")
     body |= _choose_payment_method(order.quote, body, authorization)
-    if day := delivery_days.choose_date(order, method_index, str(body.pop("delivery_date", ""))):
+    # A person may answer days later. An automatic order is in time if the request was, which the seller checks.
+    offered = order if extra_fields is None else delivery_days.drop_closed_days(mailbox.tx, mailbox.context, order)
+    if day := delivery_days.choose_date(offered, method_index, str(body.pop("delivery_date", ""))):
         body["delivery_date"] = day
     private = {} if authorization is None else json.loads(authorization.private)
     if "text" in private:

@@ -100,7 +100,7 @@ def explain_status(order: CheckoutOrderView) -> str:
     texts = {
         "requested": _("The shop is confirming price and availability. This takes a moment."),
         "awaiting_approval": _("The order has changed since you saw it. Review and confirm it."),
-        "ordered": _("The seller has received your order and will confirm or decline it."),
+        "ordered": _("The seller has yet to confirm your order."),
         "awaiting_payment": _(
             "The seller has confirmed your order, and will fulfill it once your payment has arrived."
         ),

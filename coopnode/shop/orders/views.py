@@ -65,6 +65,7 @@ from coopnode.shop.payments.status import (
     iter_events,
     mark_overdue,
 )
+from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
@@ -104,7 +105,8 @@ def build_order_view(
     request = order.request or {}
     is_undecided = side is OrderSide.BUYER and order.status is transitions.QUOTED
     limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id) if is_undecided else None
-    quote = _build_quote(order, limit, mailbox.context.env.now_ms())
+    offered = delivery_days.drop_closed_days(mailbox.tx, mailbox.context, order)
+    quote = _build_quote(offered, limit, mailbox.context.env.now_ms())
     payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
     if side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order):
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
@@ -504,7 +506,7 @@ def _build_quote(order: OrderState, limit: PriceLimitRow | None, now_ms: int) ->
         return None
     reserved_until_ms = order.quote.get("reserved_until_ms", 0)
     assert order.quote_id is not None, "a quote always has a message ID"
-    requested_date = (order.request or {}).get("delivery_date", "")
+    requested_date = delivery_days.get_wanted_day(order)
     offered = [dates for _, dates, _ in order.quote.get("delivery_dates", ())]
     is_unavailable = offered and not any(requested_date in dates for dates in offered)
     return QuoteSchema(

@@ -7,6 +7,7 @@ has no place by the cut-off keeps its day until staff decide, since only the buy
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
@@ -21,6 +22,7 @@ from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuoteBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -70,11 +72,48 @@ def list_offered_days(terms: SellerTerms, not_before: str = "") -> dict[str, Del
 # Reading an order
 
 
+def get_wanted_day(order: OrderState) -> str:
+    """Return the day that the buyer last asked for, in a request or by ordering, or ""."""
+    events = iter_events(order, OrderEventKind.REQUEST_QUOTE, OrderEventKind.PLACE_ORDER)
+    days = [event.body["delivery_date"] for event in events if "delivery_date" in event.body]
+    return str(days[-1]) if days else ""
+
+
 # The buyer
 
 
+def drop_closed_days(tx: Transaction, context: NodeContext, order: OrderState) -> OrderState:
+    """Return the order without those days of its open quote that have closed since it was made.
+
+    A day that was quoted after its cut-off stays until it is over, as do the days that a person has offered.
+    """
+    is_manual = is_entered_by_seller(order) or not {"offer", "rfq"}.isdisjoint(order.request or {})
+    if order.status is not OrderStatus.QUOTED or is_manual or not order.quote or "delivery_dates" not in order.quote:
+        return order
+    terms = SellerTerms(tx, context, get_party_member_id(order.seller))
+    schedules = load_published_schedules(terms)
+    *_, quoted = iter_events(order, OrderEventKind.QUOTE)
+
+    def is_open(text: str, schedule: DeliverySchedule | None) -> bool:
+        try:
+            day = date.fromisoformat(text)
+        except ValueError:
+            return False
+        if schedule is None:
+            return True
+        has_closed = day < schedule.get_today(terms.now_ms)
+        return not (has_closed or quoted.message.sent_at_ms < schedule.get_cutoff_ms(day) <= terms.now_ms)
+
+    names = dict(enumerate(method["name"] for method in order.quote["shipping_methods"]))
+    rows = [
+        [index, [day for day in days if is_open(day, schedules.get(names.get(index, "")))], hours]
+        for index, days, hours in order.quote["delivery_dates"]
+    ]
+    return dataclasses.replace(order, quote=order.quote | {"delivery_dates": rows})
+
+
 def choose_date(order: OrderState, method_index: int, chosen: str = "") -> str:
-    """Return the day to order for: *chosen*, else the requested one, else the earliest; "" if the method has no days.
+    """Return the day to order for: *chosen*, else the wanted one, else the earliest; "" if the method has no days.
 
     Raises InvalidInputError if the quote does not offer that day.
     """
@@ -83,7 +122,7 @@ def choose_date(order: OrderState, method_index: int, chosen: str = "") -> str:
         return ""
     if not days.dates:
         raise InvalidInputError("No day is available for this delivery method. Choose another method.")
-    day = chosen or str((order.request or {}).get("delivery_date", days.dates[0]))
+    day = chosen or get_wanted_day(order) or days.dates[0]
     if day not in days.dates:
         raise InvalidInputError(
             "{day} is not available for this delivery method. Choose another day, such as {next}.",
@@ -119,7 +158,7 @@ def _list_days(schedule: DeliverySchedule, order: OrderState, now_ms: int) -> li
     free_days = schedule.list_open_days(now_ms, ignore_cutoff=True)
     if is_entered_by_seller(order):
         return free_days
-    own_day = (order.placement or {}).get("delivery_date") or (order.request or {}).get("delivery_date")
+    own_day = get_wanted_day(order)
     late = [day for day in free_days if str(day) == own_day and _was_sent_before(order, schedule.get_cutoff_ms(day))]
     return sorted({*late, *schedule.list_open_days(now_ms)})[:MAX_QUOTED_DAYS]
 

@@ -11,6 +11,7 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts, buyer_automation
 from coopnode.shop.orders.automatic_texts import CHECKING_DAY
@@ -21,7 +22,7 @@ from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, RemoveHoliday, SetHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from tests.shop.shipping.schedules import set_days, set_time, to_ms
-from tests.support.order_environment import OrderEnvironment, create_environment, run
+from tests.support.order_environment import FLOUR, OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
 TUESDAY = "2027-03-02"
@@ -109,6 +110,27 @@ def test_seller_who_was_off_at_the_cutoff_decides_about_the_day(shop: OrderEnvir
 def test_order_that_is_too_late_is_not_moved_unasked(shop: OrderEnvironment, sent: str, arrived: str) -> None:
     view = order_while_off(shop, sent, arrived)
     assert (view["status"], view["quote"]["shipping_methods"][0]["delivery_days"]["dates"][0]) == ("quoted", FRIDAY)
+
+
+def test_late_approval_is_offered_only_open_days_and_keeps_the_new_one(shop: OrderEnvironment) -> None:
+    def raise_price(price_minor: int) -> None:
+        shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": price_minor})
+
+    raise_price(300)
+    order = shop.buy(
+        ("flour", 1), price_limit={"max_total_minor": 1, "currency": "EUR"}, data={"delivery_date": TUESDAY}
+    )
+    set_time(shop, "2027-03-01 17:00Z")
+    quote = shop.view_order("bert", order)["quote"]
+    assert (quote["unavailable_date"], quote["shipping_methods"][0]["delivery_days"]["dates"][0]) == (TUESDAY, FRIDAY)
+    with pytest.raises(InvalidInputError, match="Tue, 2 Mar 2027 is not available"):
+        shop.send_event("bert", order, "place_order")
+    raise_price(310)
+    set_time(shop, "2027-03-03 10:00Z")
+    shop.send_event("bert", order, "place_order", delivery_date=NEXT_TUESDAY)
+    quote = shop.view_order("bert", order)["quote"]
+    assert (quote["requested_date"], quote["unavailable_date"]) == (NEXT_TUESDAY, "")
+    assert shop.send_event("bert", order, "place_order")["delivery_date"] == NEXT_TUESDAY
 
 
 def test_order_under_review_keeps_its_place_past_the_cutoff(tmp_path: Path) -> None:

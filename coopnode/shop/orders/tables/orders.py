@@ -28,7 +28,7 @@ _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
 _OPEN_STATUSES = frozenset({"ordered", "accepted", "shipped"})
 _IS_REQUEST = (
-    "side = 'buyer' OR next_action = 'quote'"
+    "side = 'buyer' OR next_action = 'quote' OR status = 'quoted' AND payment_status <> ''"
     " OR thread IN (SELECT request_thread FROM offers WHERE order_thread IS NULL)"
 )
 _IS_OPEN = "status IN ('ordered', 'accepted', 'shipped')"
@@ -149,7 +149,7 @@ class OrderFilter(Struct, frozen=True):
     """The start of a postal code, or of a word of the city."""
     sku: str = ""
     with_requests: bool = False
-    """Exempts purchases and open requests for quotation from `statuses`."""
+    """Exempts purchases, open requests for quotation and quotes that were paid for from `statuses`."""
 
 
 @StoredIn("sale_index", key="thread", renamed={"thread_id": "thread"})
