@@ -69,6 +69,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         "/settle", schemas.SettleBankTransaction, flash("bank_settle", "The order is paid."), refill=False
     )
     yield page.action(
+        "/offset", schemas.OffsetBankTransaction, flash("bank_offset", "The refunds were offset."), refill=False
+    )
+    yield page.action(
         "/credit", schemas.CreditBankTransaction, flash("bank_credit", "Recorded as prepaid credit."), refill=False
     )
     yield page.action(

@@ -184,6 +184,9 @@ def _print_transaction(transaction: schemas.BankTransactionView) -> None:
         output.print_line(f"  {transaction.explanation}")
     if transaction.restore_warning:
         output.print_line(f"  {transaction.restore_warning} To confirm, add --not-assigned-before.")
+    if transaction.offsets:
+        refunds = ", ".join(f"{offset.balance_due.text} on {offset.number}" for offset in transaction.offsets)
+        output.print_line(f"  To offset the refunds that are due ({refunds}): coopnode bank offset {transaction.id}")
     if transaction.shortfall:
         output.print_line(
             f"  To grant {transaction.shortfall.text} as a discount: coopnode bank settle {transaction.id}"
@@ -207,6 +210,7 @@ add_operation(
     broadcast=True,
 )
 add_operation(bank, schemas.SettleBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
+add_operation(bank, schemas.OffsetBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
 add_operation(bank, schemas.CreditBankTransaction, _print_transaction, '3f2a91c07d "Cedar Catering"', broadcast=True)
 add_operation(bank, schemas.IgnoreBankTransaction, _print_transaction, "3f2a91c07d")
 add_operation(bank, schemas.ReopenBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)

@@ -23,6 +23,7 @@ from coopnode.modules.bank.rpc_schemas import (
     IgnoreBankTransaction,
     ImportBankStatements,
     ListBankTransactions,
+    OffsetBankTransaction,
     RecordBankTransactions,
     RecordingResult,
     ReopenBankTransaction,
@@ -105,7 +106,8 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
     ]
     exceptions = [views.build_allocation_view(tx, item, row.currency) for row, item in unusual]
     partial = dict.fromkeys(row.id for row, item in unusual if item.outcome == PaymentOutcome.PARTIAL)
-    short = [view for key in partial if (view := builder.build(_require_transaction(tx, key))).shortfall]
+    partial_views = (builder.build(_require_transaction(tx, key)) for key in partial)
+    short = [view for view in partial_views if view.shortfall or view.offsets]
     return RecordingResult(len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE, short)
 
 
@@ -199,13 +201,31 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
-    if not (discounts := short_payments.plan_discounts(tx, context, row, InvoiceIndex(mailbox))):
+    payment = short_payments.find_short_payment(tx, context, row, InvoiceIndex(mailbox))
+    if payment and payment.offsets and not payment.discounts:
+        raise InvalidInputError("You owe this customer a refund. Offset that first.")
+    if not (discounts := payment.discounts if payment else {}):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."
         )
     _check_unchanged(sum(discounts.values()), request.expected_minor)
     for thread_id, discount_minor in discounts.items():
         short_payments.settle_sale(mailbox, row, thread_id, discount_minor)
+    return _finish(mailbox, row.id)
+
+
+def offset_transaction(tx: Transaction, context: NodeContext, request: OffsetBankTransaction) -> BankTransactionView:
+    """Offset the refunds that are due to a customer against what their short payment leaves open."""
+    mailbox = MessageBox(tx, context)
+    row = _require_transaction(tx, request.transaction)
+    if recovery.recall_allocations(mailbox, [row]):
+        return _finish(mailbox, row.id)
+    _check_restore(tx, row, is_confirmed=request.not_assigned_before)
+    payment = short_payments.find_short_payment(tx, context, row, InvoiceIndex(mailbox))
+    if payment is None or not payment.offsets:
+        raise InvalidInputError("This is not a short payment from a customer to whom a refund is due.")
+    _check_unchanged(sum(payment.offsets.values()), request.expected_minor)
+    short_payments.offset_refunds(mailbox, row, payment)
     return _finish(mailbox, row.id)
 
 
@@ -310,6 +330,7 @@ OPERATIONS = (
     query(ListBankTransactions, list_transactions),
     mutation(AssignBankTransaction, assign_transaction),
     mutation(SettleBankTransaction, settle_transaction),
+    mutation(OffsetBankTransaction, offset_transaction),
     mutation(CreditBankTransaction, credit_transaction),
     mutation(IgnoreBankTransaction, ignore_transaction),
     mutation(ReopenBankTransaction, reopen_transaction),

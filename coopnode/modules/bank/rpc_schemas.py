@@ -38,7 +38,7 @@ class AllocationView(Struct):
     number: str
     amount: PriceSchema
     outcome: str
-    """A `PaymentOutcome`, "reversed", "refunded", "prepaid", "purchase" or "settled"."""
+    """A `PaymentOutcome`, "reversed", "refunded", "offset", "prepaid", "purchase" or "settled"."""
     description: Message
     is_joint_payment: bool = False
     is_purchase: bool = False
@@ -77,6 +77,8 @@ class BankTransactionView(Struct):
     """The discount that `SettleBankTransaction` would grant."""
     restore_warning: Message | None = None
     """If set, recording it requires `not_assigned_before`."""
+    offsets: list[OrderSuggestion] = []
+    """The refunds that `OffsetBankTransaction` would count as paid, with the part to offset as `balance_due`."""
 
 
 class StatementSummary(Struct):
@@ -182,6 +184,16 @@ class SettleBankTransaction(RpcRequest[BankTransactionView], tag="bank.settle"):
     def list_permissions(self) -> list[Permission]:
         """It also records a payment and issues credit notes."""
         return [self.permission, Permission.PAYMENTS_WRITE, Permission.INVOICES_WRITE]
+
+
+class OffsetBankTransaction(RpcRequest[BankTransactionView], tag="bank.offset"):
+    """Accept that a customer has deducted refunds that were due from their payment."""
+
+    permission = Permission.PAYMENTS_WRITE
+    transaction: str
+    expected_minor: int | None = None
+    """The sum of the offsets shown to the user. If it has changed since, nothing is recorded."""
+    not_assigned_before: NotAssignedBefore = False
 
 
 class CreditBankTransaction(RpcRequest[BankTransactionView], tag="bank.credit"):

@@ -43,6 +43,7 @@ PAYMENT_ID_PREFIX = "bank:"
 # Outcomes besides the `PaymentOutcome` values.
 REVERSED = "reversed"
 REFUNDED = "refunded"
+OFFSET = "offset"
 PREPAID = "prepaid"
 SETTLED = "settled"
 BILLED = "billed"
@@ -320,19 +321,22 @@ def _record(
     mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
 ) -> str:
     """Send the order's event and return the outcome."""
-    number = len(list_recorded(order, row))
-    is_refund = row.amount_minor < 0 and not row.is_reversal
+    recorded = list_recorded(order, row)
+    number = len(recorded)
+    # A negative share of a credit is a refund that the payer has deducted, unless it undoes their payment.
+    is_offset = row.amount_minor > 0 and (sum(recorded) or amount_minor) < 0
+    is_refund = is_offset or (row.amount_minor < 0 and not row.is_reversal)
     reported = ReportedTransaction(
         PAYMENT_ID_PREFIX + row.id + (f"/{number}" if number else ""),
         -amount_minor if is_refund else amount_minor,
         row.currency,
-        PaymentKind.TRANSFER.value,
+        status.OFFSET if is_offset else PaymentKind.TRANSFER.value,
         get_booked_ms(mailbox.context, row),
     )
     if is_refund:
         # The debit may be an unmarked reversal, and a discount could not be undone by reopening it.
         recording.record_refund(mailbox, thread_id, reported, keep_price=True)
-        return REFUNDED
+        return OFFSET if is_offset else REFUNDED
     outcome = recording.record_payment(mailbox, thread_id, reported, order)
     return REVERSED if amount_minor < 0 else outcome.value
 
@@ -374,7 +378,9 @@ def _plan_by_invoice(
 ) -> dict[bytes, int] | ReviewReason:
     """Return the shares of a transaction that names invoices by number, or why they are doubtful."""
     if row.amount_minor < 0:
-        return ReviewReason.UNEXPECTED_DEBIT
+        balances = [(order.balance_due_minor, order.currency) for order in orders.values()]
+        is_refund_due = not row.is_reversal and balances == [(row.amount_minor, row.currency)]
+        return _plan_allocations(row, orders) if is_refund_due else ReviewReason.UNEXPECTED_DEBIT
     if row.is_reversal or invoices.suggests_other_sale(row, owed):
         return ReviewReason.OTHER_ORDER
     by_hand = [item.amount_minor for order in orders.values() for item in order.payments if not item.payment_id]

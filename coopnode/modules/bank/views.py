@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import cached_property
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
@@ -71,6 +72,7 @@ _OUTCOMES: dict[str, Message] = {
     service.BILLED: Message("Recorded on a monthly statement or commission."),
     service.PURCHASE: Message("Recorded on a purchase."),
     service.SETTLED: Message("The rest was granted as a discount, which stays if you undo the payment."),
+    service.OFFSET: Message("Its refund was offset against this payment."),
     service.REFUNDED: Message("Recorded as a refund."),
 }
 
@@ -96,13 +98,11 @@ class TransactionViewBuilder:
         """Return a transaction's view."""
         allocations = service.list_current_allocations(self._mailbox.tx, row.id)
         unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
-        shortfall_minor = 0
+        short = None
         needs_review = row.status == TransactionStatus.REVIEW
         if not allocations or any(item.outcome == PaymentOutcome.PARTIAL for item in allocations):
             with suppress(NodeError):  # an order is still being recovered
-                shortfall_minor = sum(
-                    short_payments.plan_discounts(self._mailbox.tx, self._mailbox.context, row, self.invoices).values()
-                )
+                short = short_payments.find_short_payment(self._mailbox.tx, self._mailbox.context, row, self.invoices)
         return BankTransactionView(
             id=row.id,
             booked_on=row.booked_on,
@@ -116,9 +116,17 @@ class TransactionViewBuilder:
             explanation=_EXPLANATIONS.get(row.review_reason),
             allocations=[build_allocation_view(self._mailbox.tx, item, row.currency) for item in allocations],
             suggestions=self._suggest_orders(row, unallocated_minor) if needs_review else [],
-            shortfall=PriceSchema.from_minor(shortfall_minor, row.currency) if shortfall_minor else None,
+            shortfall=PriceSchema.from_minor(short.shortfall_minor, row.currency)
+            if short and short.discounts
+            else None,
             restore_warning=recovery.get_restore_warning(self._mailbox.tx, row) if needs_review else None,
+            offsets=[self._suggest_offset(*offset) for offset in short.offsets.items()] if short else [],
         )
+
+    def _suggest_offset(self, thread_id: bytes, amount_minor: int) -> OrderSuggestion:
+        sale = self._mailbox.tx.table(OrderTable).get_receivable(thread_id)
+        assert sale is not None, "it was found in this table"
+        return _build_suggestion(replace(self._load(sale), balance_minor=amount_minor), [])
 
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
         """Return the orders that a transaction names, or else the unpaid ones that fit it best."""

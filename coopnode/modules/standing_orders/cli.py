@@ -76,9 +76,7 @@ def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> Non
             consent = " (higher than agreed: see `coopnode standing-order accept-prices`)" if part.needs_consent else ""
             output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())
             if part.is_awaiting_approval:
-                output.print_line(
-                    "   Its last order is not placed yet: see `coopnode order list --purchases`."
-                )
+                output.print_line("   Its last order is not placed yet: see `coopnode order list --purchases`.")
     if not views:
         output.print_line("No standing orders. Start one with `coopnode standing-order create`.")
 

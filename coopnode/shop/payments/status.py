@@ -46,11 +46,19 @@ ON_ACCOUNT = "on_account"
 """The name of the payment method under a trade account. Its kind is `invoice`."""
 PREPAID_CREDIT = "prepaid_credit"
 """The `method` of payments from a customer's prepaid credit, and of refunds to it."""
+OFFSET = "offset"
+"""The `method` of a refund that the buyer has taken by deducting it from a transfer for another order."""
 JOINT_PREFIX = "joint:"
 """Followed by the name of one of a site's payment methods, it names that method for any seller's order."""
 JOINT_SEAT = 2
 """The seat of the payer in a joint payment; see `joint`."""
-_USUAL_METHODS = {"pickup": "cash", DOOR: "cash", "invoice": "transfer", "bank transfer": "transfer"}
+_USUAL_METHODS = {
+    "pickup": "cash",
+    DOOR: "cash",
+    "invoice": "transfer",
+    "bank transfer": "transfer",
+    OFFSET: "transfer",
+}
 COLLECTING_EVENTS = frozenset(
     {
         OrderEventKind.CONFIRM_FUNDS,

@@ -291,7 +291,12 @@ def get_kind_label(kind: str) -> str:
 
 def get_method_label(method: str) -> str:
     """Return the name of a way in which money has moved."""
-    labels = {"cash": _("Cash"), "check": _("Paper check"), "transfer": _("Bank transfer")}
+    labels = {
+        "cash": _("Cash"),
+        "check": _("Paper check"),
+        "transfer": _("Bank transfer"),
+        status.OFFSET: _("Offset against another order"),
+    }
     return labels.get(method) or get_kind_label(method)
 
 
@@ -315,6 +320,8 @@ def describe_refund_route(payment: schemas.OrderPaymentSchema, method: str = "")
             return _("The shop that you paid refunds the money, or deducts it from what you still owe for this cart.")
         case status.ON_ACCOUNT | status.PREPAID_CREDIT:
             return _("The money is credited to your account with the shop.")
+        case status.OFFSET:
+            return _("It was offset against what you owed for another order.")
     if method:
         return _("Refunded by: {method}", method=get_method_label(method))
     return _("The money comes back the way you paid.")

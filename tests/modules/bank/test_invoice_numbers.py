@@ -8,11 +8,16 @@ from xml.etree import ElementTree
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, ReopenBankTransaction, SettleBankTransaction
+from coopnode.modules.bank.rpc_schemas import (
+    CreditBankTransaction,
+    OffsetBankTransaction,
+    ReopenBankTransaction,
+    SettleBankTransaction,
+)
 from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from tests.modules.bank.statements import REVERSAL, assign, buy, decide, import_files, list_transactions, to_camt
 from tests.modules.books.bookkeeping import report
 from tests.modules.trade_accounts.trade_environment import get_balances, load_invoice_file, set_terms, ship_orders
@@ -132,6 +137,59 @@ def test_short_payment_is_settled_with_a_credit_note(shop: OrderEnvironment, sta
     note = ElementTree.fromstring(load_invoice_file(shop, "bert", order, "credit-note"))
     assert (note.findtext(".//{*}PayableAmount"), note.findtext("{*}TaxTotal/{*}TaxAmount")) == ("0.19", "0.02")
     assert report(shop, "sales", "2027-01")[0][-1] == 931
+    assert get_state(shop, order) == PAID
+
+
+def owe_refund(shop: OrderEnvironment, overpaid_minor: int) -> str:
+    order = shop.buy(("flour", 1))
+    shop.send_event("anna", order, "confirm_payment", amount_minor=250 + overpaid_minor)
+    return order
+
+
+@pytest.mark.parametrize("status", ["matched", "review"])
+def test_deducted_refunds_are_offset_and_not_granted_again(shop: OrderEnvironment, status: str) -> None:
+    earlier = [owe_refund(shop, minor) for minor in (30, 45)]
+    order, reference = buy(shop)
+    number = invoice(shop, order)
+    import_files(shop, to_camt((875, reference if status == "matched" else number)))
+    (transaction,) = list_transactions(shop, status)
+    assert (transaction["shortfall"], len(transaction["offsets"])) == (None, 2)
+    with pytest.raises(InvalidInputError, match="Offset that first"):
+        decide(shop, SettleBankTransaction, transaction)
+    assert decide(shop, OffsetBankTransaction, transaction, expected_minor=75)["status"] == "matched"
+    assert [get_state(shop, sale) for sale in (*earlier, order)] == [PAID] * 3
+    assert report(shop, "sales", "2027-01")[0][-1] == 950
+    decide(shop, ReopenBankTransaction, transaction)
+    assert [get_state(shop, sale)[1] for sale in (*earlier, order)] == [-30, -45, 950]
+
+
+def test_refund_and_cash_discount_are_deducted_from_a_monthly_invoice(shop: OrderEnvironment) -> None:
+    earlier = owe_refund(shop, 400)
+    set_terms(shop, credit_limit="100", monthly_invoice=True)
+    orders = ship_orders(shop, [("flour", 2)], [("flour", 4)])
+    (number,) = shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")["numbers"]
+    import_files(shop, to_camt((1_070, number)))
+    transaction = decide(shop, OffsetBankTransaction, list_transactions(shop)[0])
+    assert (transaction["shortfall"]["minor"], transaction["offsets"]) == (30, [])
+    settled = decide(shop, SettleBankTransaction, transaction)
+    assert [item["amount"]["minor"] for item in settled["allocations"]] == [-400, 490, 980]
+    assert [get_state(shop, order) for order in (earlier, *orders)] == [PAID] * 3
+
+
+@pytest.mark.parametrize(("name", "offset_count"), [("Clara Muster", 1), ("Ada Lovelace", 0)])
+def test_guests_refund_is_offset_only_for_a_payer_of_that_name(
+    shop: OrderEnvironment, name: str, offset_count: int
+) -> None:
+    sale = {"items": [{"sku": "flour", "quantity": 4}], "customer": {"name": name, "email": "clara@example.org"}}
+    earlier, order = (shop.post.execute("anna", rpc(CreateOrder), **sale) for _ in range(2))
+    shop.send_event("anna", earlier["id"], "confirm_payment", amount_minor=1_050)
+    import_files(shop, to_camt((950, order["payment"]["reference"])))
+    assert len(list_transactions(shop, "matched")[0]["offsets"]) == offset_count
+
+
+def test_refund_that_is_due_is_recorded_by_its_invoice_number(shop: OrderEnvironment) -> None:
+    order = owe_refund(shop, 30)
+    assert import_files(shop, to_camt((-30, invoice(shop, order)))) == {"matched": 1, "outcomes": ["refunded"]}
     assert get_state(shop, order) == PAID
 
 
