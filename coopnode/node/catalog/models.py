@@ -141,13 +141,18 @@ class ProductHit(Struct, frozen=True):
     offer_count: int
     """Number of offers of this product, including this one, regardless of the search text."""
     min_price_minor: int | None
-    """The lowest price among those offers, and among the variants that `variant_count` counts."""
+    """The lowest price among those offers, and among the variants that `variant_count` counts.
+
+    It is a compared price (ranking.md). What is sold out counts only if everything is.
+    """
     score_components: tuple[ScoreComponent, ...] = ()
     """The components of `offer.score`, if requested. Seller components come last."""
     variant_count: int = 1
     """With `group_variants`, the number of the offer's variants that pass the filters, including itself."""
     has_available_choice: bool = False
     """Whether there are several offers or variants, and not all are sold out."""
+    is_sold_out: bool = False
+    """Whether all offers and variants are."""
 
 
 class OfferComparison(Struct, frozen=True):

@@ -147,7 +147,10 @@ class ProductSchema(OfferSchema, frozen=True, kw_only=True):
     variant_count: Annotated[int, describe_field("Number of this seller's variants that the result stands for.")] = 1
     lowest_price: Annotated[
         PriceSchema | None,
-        describe_field("The lowest price among the offers and variants, with any deposit above three times it."),
+        describe_field(
+            "The lowest price among the offers and variants that are not sold out, or else among all. It includes the "
+            "tax rate that a listing states and any deposit above three times the price. Null if `matched_by` is."
+        ),
     ]
     score_components: tuple[ScoreComponentSchema, ...]
 

@@ -139,11 +139,13 @@ def _merge_group(product_id: int, group: Sequence[ProductHit]) -> ProductHit:
     """Merge search results that are the same product into one result, based on the first of them."""
     if len(group) == 1:
         return group[0]
-    prices = [product.min_price_minor for product in group if product.min_price_minor is not None]
+    available = [product for product in group if not product.is_sold_out]
+    prices = [product.min_price_minor for product in available or group if product.min_price_minor is not None]
     return structs.replace(
         group[0],
         product_id=product_id,
         match_kind=max(product.match_kind for product in group if product.match_kind is not None),
         offer_count=sum(product.offer_count for product in group),
         min_price_minor=min(prices, default=None),
+        is_sold_out=not available,
     )

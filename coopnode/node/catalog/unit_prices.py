@@ -17,13 +17,14 @@ from coopnode.common.i18n import format_scaled, ngettext
 from coopnode.common.money import format_minor
 from coopnode.common.unit_names import format_with_unit, get_unit_label, is_piece_unit
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
-from coopnode.node.catalog.listing_views import PriceView
+from coopnode.node.catalog.listing_views import ListingView, PriceView, require_price
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 
 MAX_DEPOSIT_RATIO = 3
 """Real deposits reach about this many times the price, as for a bottle of water or of gas."""
+_BP_PER_UNIT = 10_000
 _TITLE_AMOUNT_PATTERN = re.compile(r"(\d\d*)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
 """Starts with a single digit, which lets the search skip ahead."""
 _US_PRICE_UNITS = {
@@ -126,15 +127,31 @@ def to_piece_price(price_minor: int, listing: ListingDetails) -> int:
     return -(-price_minor // int(listing.get("base_quantity", 1)))
 
 
-def get_compared_price(price_minor: int, deposit_minor: int, base_quantity: int) -> int:
-    """Return the price of *base_quantity* units as search compares it (ranking.md, "Deposits").
+def is_high_deposit(price_minor: int, deposits_minor: int) -> bool:
+    """Return whether a deposit is so far above the price of the same quantity that it counts as part of it."""
+    return deposits_minor > MAX_DEPOSIT_RATIO * price_minor
 
-    A seller could otherwise win every comparison by moving the price into the deposit.
+
+def get_compared_price(price_minor: int, deposits_minor: int, added_tax_bp: int | str) -> int:
+    """Return a price as search compares it (ranking.md, "Compared prices"), given the tax rate that it excludes.
+
+    A seller could otherwise win every comparison by listing net prices, or by moving the price into the deposit.
     """
-    deposits_minor = deposit_minor * base_quantity
-    if deposits_minor <= MAX_DEPOSIT_RATIO * price_minor:
-        return price_minor
-    return min(price_minor + deposits_minor, MAX_PRICE_MINOR)
+    compared_minor = price_minor
+    if added_tax_bp:
+        compared_minor += int(price_minor * Fraction(added_tax_bp) / _BP_PER_UNIT + Fraction(1, 2))
+    if is_high_deposit(price_minor, deposits_minor):
+        compared_minor += deposits_minor
+    return min(compared_minor, MAX_PRICE_MINOR)
+
+
+def get_compared_offer_price(offer: ListingView) -> int:
+    """Apply `get_compared_price` to an offer that has a price."""
+    return get_compared_price(
+        require_price(offer)["minor"],
+        offer.get("deposit_minor", 0) * offer.get("base_quantity", 1),
+        0 if offer.get("tax_included", True) else offer.get("tax_bp", 0),
+    )
 
 
 def parse_title_amount(title: str) -> BaseAmount | None:

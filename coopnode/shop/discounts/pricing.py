@@ -12,11 +12,11 @@ from itertools import pairwise
 from math import ceil
 from typing import cast
 
-from coopnode.node.catalog.listing_views import ListingView, ProductCard, require_price, to_priced_record
+from coopnode.node.catalog.listing_views import ListingView, ProductCard, to_priced_record
 from coopnode.node.catalog.models import ProductCode
 from coopnode.node.catalog.queries import CatalogCache, CatalogReader
 from coopnode.node.catalog.search_service import SearchService
-from coopnode.node.catalog.unit_prices import format_listing_price
+from coopnode.node.catalog.unit_prices import format_listing_price, get_compared_offer_price
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import discounts
@@ -55,12 +55,12 @@ def include_contract_offers(
         for offer in (catalog.get_listing(*key) for key in keys if key[0] in suppliers):
             if offer is not None and "list_price" in offer and _get_price_basis(offer) == _get_price_basis(card):
                 assert card["lowest_price_minor"] is not None, "only priced cards are compared"
-                card["lowest_price_minor"] = min(card["lowest_price_minor"], require_price(offer)["minor"])
+                card["lowest_price_minor"] = min(card["lowest_price_minor"], get_compared_offer_price(offer))
 
 
 def _get_price_basis(listing: ListingView) -> tuple[object, ...]:
     currency = listing["price"] and listing["price"]["currency"]
-    return currency, *map(listing.get, ("pack_milli", "base_quantity")), listing.get("tax_included", True)
+    return currency, *map(listing.get, ("pack_milli", "base_quantity"))
 
 
 class CustomerPrices:

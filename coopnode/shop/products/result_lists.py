@@ -19,7 +19,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.units import get_unit_symbol
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
-from coopnode.node.catalog.unit_prices import get_compared_price, get_measure_unit, get_quantity_step
+from coopnode.node.catalog.unit_prices import get_compared_offer_price, get_measure_unit, get_quantity_step
 from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.products.placeholders import render_product_placeholder
 from coopnode.shop.site import filters
@@ -161,8 +161,7 @@ def _find_lower_price(item: ProductCard) -> int | None:
     lowest_minor = item["lowest_price_minor"]
     if not price or lowest_minor is None or item["offer_count"] + item.get("variant_count", 1) <= 2:
         return None
-    own_minor = get_compared_price(price["minor"], item.get("deposit_minor", 0), item.get("base_quantity", 1))
-    return lowest_minor if lowest_minor < own_minor else None
+    return lowest_minor if lowest_minor < get_compared_offer_price(item) else None
 
 
 def _render_price(item: ProductCard) -> str:

@@ -66,7 +66,7 @@ async def test_filters_are_removable_links(shop: RunningNode) -> None:
 
 async def test_product_page_lists_all_sellers(shop: RunningNode) -> None:
     page = parse_page(await shop.get("/?q=lamp"))
-    assert "from €4.99" in page.text or "€4.99" in page.text
+    assert ("€5.78" in page.text, "€4.99" in page.text) == (True, False), "the cheaper one is sold out"
     (link,) = [href for href in page.attribute_values("a", "href") if href.startswith("/product/")]
     product = parse_page(await shop.get(link)).text
     assert product.index("€5.78") < product.index("€4.99")  # sold-out offers come last

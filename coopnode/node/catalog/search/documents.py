@@ -111,6 +111,8 @@ class SearchableListing(msgspec.Struct, gc=False):
     pack_milli: int = 1_000
     price_minor: int | None = None
     tags: tuple[str, ...] = ()
+    tax_bp: int | str = 0
+    tax_included: bool = True
     text: str = ""
     unit: str = ""
     variant_of: str = ""
@@ -118,14 +120,17 @@ class SearchableListing(msgspec.Struct, gc=False):
     @property
     def compared_price_minor(self) -> int | None:
         """The price by which the listing is sorted and filtered."""
-        if self.price_minor is None or not self.deposit_minor:
+        added_tax_bp = 0 if self.tax_included else self.tax_bp
+        if self.price_minor is None or not (self.deposit_minor or added_tax_bp):
             return self.price_minor
-        return unit_prices.get_compared_price(self.price_minor, self.deposit_minor, self.base_quantity)
+        return unit_prices.get_compared_price(self.price_minor, self.deposit_minor * self.base_quantity, added_tax_bp)
 
     @property
     def has_high_deposit(self) -> bool:
         """Whether the deposit is so far above the price that it counts as part of it."""
-        return self.compared_price_minor != self.price_minor
+        if self.price_minor is None or not self.deposit_minor:
+            return False
+        return unit_prices.is_high_deposit(self.price_minor, self.deposit_minor * self.base_quantity)
 
 
 class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
@@ -334,7 +339,7 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
 def _add_prices(document: IndexDocument, listing: SearchableListing) -> None:
     if (price := listing.compared_price_minor) is None:
         return
-    if price != listing.price_minor:
+    if listing.has_high_deposit:
         document.terms += " " + attribute_term(*HIGH_DEPOSIT)
     amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
     document.terms += " " + currency_term(listing.currency, None if amount is None else amount[0])

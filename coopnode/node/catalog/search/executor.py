@@ -517,16 +517,20 @@ class SearchExecutor:
         is_grouped = self._get_group_id(hit) != hit.listing_hash
         kind = product_identity.get_match_kind(hit.product_id) if is_grouped else None
         if len(offers) == 1 and not variants:
-            return ProductHit(self._build_offer(hit), hit.product_id, kind, 1, offers[0][1])
+            price = offers[0][1]
+            return ProductHit(self._build_offer(hit), hit.product_id, kind, 1, price, is_sold_out=bool(hit.is_sold_out))
+        prices = dict([*offers, *variants])
+        states = zip(prices.values(), self._context.stock.look_up(prices), strict=True)
+        available = [price for price, is_in_stock in states if is_in_stock is not False]
         return ProductHit(
             self._build_offer(hit),
             hit.product_id,
             kind,
             _count_offers(offers),
-            min([price for _, price in (*offers, *variants) if price is not None], default=None),
+            min([price for price in available or prices.values() if price is not None], default=None),
             variant_count=len(variants) or 1,
-            has_available_choice=len(offers) + len(variants) > 1
-            and set(self._context.stock.look_up(dict([*offers, *variants]))) != {False},
+            has_available_choice=len(offers) + len(variants) > 1 and bool(available),
+            is_sold_out=not available if prices else bool(hit.is_sold_out),
         )
 
     def _explain(self, products: Sequence[ProductHit], level: int) -> tuple[ProductHit, ...]:

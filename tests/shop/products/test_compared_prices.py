@@ -1,4 +1,4 @@
-"""A member who moves the price into the deposit, as buyers and members see it on a third node."""
+"""Prices that look lower than they are, as buyers and members see it on a third node."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.admin_session import log_in_admin
-from tests.support.web_harness import LocalCoop, listing_record, running_node
+from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record
 
 
 async def test_high_deposit_wins_nothing_and_is_named(tmp_path: Path) -> None:
@@ -45,4 +45,26 @@ async def test_high_deposit_wins_nothing_and_is_named(tmp_path: Path) -> None:
         assert link is not None
         flagged = (await node.get(unescape(link[1]))).text
         assert ("/shifted" in flagged, "water" in flagged) == (True, False)
+    coop.close()
+
+
+async def test_net_and_sold_out_prices_win_nothing(tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    cora, anna, bert = coop.create("Cora", "Anna", "Bert")
+    oil: dict[str, Any] = {"gtin": "4006381333931", "currency": "EUR", "tax_bp": 1_900}
+    anna.publish_records([listing_record("gross", "Olive oil", price_minor=674, **oil)])
+    bert.publish_records(
+        [
+            listing_record("net", "Olive oil", price_minor=601, tax_included=False, **oil),
+            listing_record("gone", "Olive oil", price_minor=100, **oil),
+            stock_record("gone", updated_at_ms=1, quantity_milli=0),
+        ]
+    )
+    coop.sync()
+    async with running_node(cora) as node:
+        (product,) = json.loads((await node.get("/api/v1/products?q=oil&sort=price")).text)["products"]
+        assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("gross", 674)
+        (product,) = json.loads((await node.get("/api/v1/products?q=oil&min_price=700")).text)["products"]
+        assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("net", 715)
+        assert "1.00" not in (await node.get("/?q=oil")).text
     coop.close()
