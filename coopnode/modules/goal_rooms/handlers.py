@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections.abc import Iterable, Sequence
+from itertools import filterfalse
 
 from coopnode.modules.goal_rooms import (
     erasure,
@@ -96,7 +97,7 @@ def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new
     )
     own = [row for row in causal_order.order if row.entry_id in applied and get_party_member_id(row.author) == own_id]
     rooms.set_delivery_pending(room_id, is_pending=bool(files.list_missing_parts(tx, loaded)))
-    active_members = _get_recipients(loaded)
+    active_members = _get_recipients(mailbox.context, loaded)
     for member_id in sorted(active_members - {own_id}) if needs_full_sync or own else ():
         owed = (
             visibility.get_entries_to_forward(loaded.room, causal_order, own_id, member_id) if needs_full_sync else own
@@ -110,12 +111,14 @@ def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new
                 _send_entries(mailbox, loaded, get_party_member_id(participant.party), [departure])
 
 
-def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
+def _get_recipients(context: NodeContext, loaded: LoadedRoom) -> frozenset[bytes]:
     """Return the members who may receive a goal room's log entries.
 
-    A removed member is excluded at once, even if the entries before the removal have not arrived.
+    A removed member is excluded at once, even if the entries before the removal have not arrived. So is one who
+    has left the co-op, since they could go on reading but no longer write.
     """
-    member_ids = visibility.get_active_members(loaded.room)
+    coop = context.require_coop()
+    member_ids = filterfalse(coop.is_former_member, visibility.get_active_members(loaded.room))
     return frozenset(
         member_id for member_id in member_ids if get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
     )
@@ -295,7 +298,7 @@ def _serve_entry_request(
 ) -> None:
     """Send the requested entries and file parts to a member who is in the room."""
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
-    if loaded is None or member_id not in _get_recipients(loaded):
+    if loaded is None or member_id not in _get_recipients(mailbox.context, loaded):
         return
     own_id = mailbox.context.member_id
     thread_id = derive_thread_id(room_id, own_id, member_id, mailbox.context.env.now_ms())

@@ -31,6 +31,16 @@ def list_names(tx: Transaction, context: NodeContext, room: GoalRoom, viewer: by
     return names
 
 
+def list_shown_names(tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes) -> dict[bytes, str]:
+    """Like `list_names`, but point out who is still in the room although their member has left the co-op."""
+    coop = context.require_coop()
+    names = list_names(tx, context, room, viewer)
+    for party, participant in room.participants.items():
+        if participant.is_active and coop.is_former_member(get_party_member_id(party)):
+            names[party] = _("{name} (left the co-op)", name=names[party])
+    return names
+
+
 def get_full_name(catalog: CatalogReader, participant: RoomParticipant) -> str:
     """Return a member's trading name, or a person's name with that of the member who vouches for them."""
     member = catalog.get_member_name(get_party_member_id(participant.party))

@@ -163,7 +163,7 @@ class _RoomSerializer:
         self._viewer = viewer
         self._person = person
         self._catalog = CatalogReader(tx, context)
-        self._names = participant_names.list_names(tx, context, room, viewer)
+        self._names = participant_names.list_shown_names(tx, context, room, viewer)
         self._now_ms = context.env.now_ms()
 
     def get_name(self, party: bytes | None) -> str:

@@ -25,11 +25,22 @@ from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.messaging import messages
 from tests.modules.goal_rooms.raw_entries import get_chat, get_tips, send_entries, sign_raw_entry
 from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
+from tests.shop.treasury.departures import leave
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.batch
 
 CANARY = "the oven is made of chocolate"
+
+
+def test_former_member_gets_no_further_entries(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", "heat")
+    leave(room_env.post, "heat")
+    room_env.perform("solar", room, "comment", {"text": CANARY})
+    room_env.converge()
+    assert (get_chat(room_env, "bakery", room), get_chat(room_env, "heat", room)) == ([CANARY], [])
+    names = [participant["name"] for participant in room_env.view_room("bakery", room)["participants"]]
+    assert "heat (left the co-op)" in names
 
 
 # Recovery from backups
