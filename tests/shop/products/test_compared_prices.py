@@ -64,7 +64,7 @@ async def test_net_and_sold_out_prices_win_nothing(tmp_path: Path) -> None:
     async with running_node(cora) as node:
         (product,) = json.loads((await node.get("/api/v1/products?q=oil&sort=price")).text)["products"]
         assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("gross", 674)
-        (product,) = json.loads((await node.get("/api/v1/products?q=oil&price=700-")).text)["products"]
+        (product,) = json.loads((await node.get("/api/v1/products?q=oil&price_from=700")).text)["products"]
         assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("net", 715)
         assert "1.00" not in (await node.get("/?q=oil")).text
     coop.close()
