@@ -66,5 +66,5 @@ async def test_net_and_sold_out_prices_win_nothing(tmp_path: Path) -> None:
         assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("gross", 674)
         (product,) = json.loads((await node.get("/api/v1/products?q=oil&price_from=700")).text)["products"]
         assert (product["listing"]["sku"], product["lowest_price"]["minor"]) == ("net", 715)
-        assert "1.00" not in (await node.get("/?q=oil")).text
+        assert re.findall(r'class="price">(?:from )?(€[0-9.]+)', (await node.get("/?q=oil")).text) == ["€6.74"]
     coop.close()
