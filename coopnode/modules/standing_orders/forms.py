@@ -26,6 +26,7 @@ def parse_edit(form: Mapping[str, str], cart: ShoppingCart) -> EditStandingOrder
     """Parse the edit form. `add_cart` also sets the cart's products and quantities. Raises InvalidInputError."""
     quantities = []
     weekdays = {}
+    notes = {}
     for name, value in form.items():
         kind, _, key = name.partition(":")
         seller, _, sku = key.partition(":")
@@ -33,10 +34,14 @@ def parse_edit(form: Mapping[str, str], cart: ShoppingCart) -> EditStandingOrder
             quantities.append((seller, sku, parse_quantity_input(value.strip() or "0")))
         elif kind == "weekday" and value:
             weekdays[seller] = parse_number(value)
+        elif kind == "note":
+            notes[seller] = value
     if form.get("add_cart"):
         quantities += [(item.seller.hex(), item.sku, item.quantity) for item in cart.items]
     interval_weeks = parse_number(form.get("interval", ""))
-    return EditStandingOrder(form.get("id", ""), interval_weeks, form.get("next_date", ""), quantities, weekdays)
+    return EditStandingOrder(
+        form.get("id", ""), interval_weeks, form.get("next_date", ""), quantities, weekdays, notes=notes
+    )
 
 
 def parse_number(text: str) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 from collections.abc import Iterator
 from datetime import date, timedelta
 from typing import Any
@@ -35,7 +36,7 @@ from coopnode.shop.cart.models import StorefrontReferral, validate_item_quantity
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import loading
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.buyer_automation import PriceLimit, clean_note
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable, PriceLimitRow
@@ -145,6 +146,7 @@ def edit_standing_order(
     for seller, sku, quantity in request.quantities:
         _set_quantity(tx, context, standing, seller, sku, quantity)
     standing.drafts = [_set_weekday(draft, request.weekdays) for draft in standing.drafts if draft.items]
+    standing.drafts = [_set_note(draft, request.notes) for draft in standing.drafts]
     if all(draft.stops for draft in standing.drafts):
         raise InvalidInputError("Keep at least one product, or end the standing order.")
     if request.shipping_address not in (None, standing.customer.shipping_address):
@@ -320,10 +322,11 @@ def _read_checkout(
         pending = tx.table(OrderTable).get_price_limit(row.thread_id)
         is_group_buy = {GROUP_BUY, FOR_GROUP_BUY} & (order.request or {}).keys()
         if not is_group_buy and (draft := _build_draft(row.member_id, order, pending)) is not None:
-            drafts.append(draft)
+            unsent_note = json.loads(pending.private).get("text", "") if pending else ""
+            drafts.append(dataclasses.replace(draft, note=loading.load_note(tx, order) or unsent_note))
             customer |= loading.load_guest_details(tx, context, row.thread_id, order)
             fields |= order.request or {}
-    return drafts, msgspec.convert(customer, CustomerDetails), fields
+    return drafts, loading.parse_customer_details(customer), fields
 
 
 def _build_draft(seller: bytes, order: OrderState, pending: PriceLimitRow | None) -> SellerOrderDraft | None:
@@ -412,6 +415,11 @@ def _set_weekday(draft: SellerOrderDraft, weekdays: dict[str, int]) -> SellerOrd
     if not 1 <= weekday <= 7:
         raise InvalidInputError("Choose at least one weekday.")
     return dataclasses.replace(draft, delivery_date=str(date.fromisocalendar(2001, 1, weekday)))
+
+
+def _set_note(draft: SellerOrderDraft, notes: dict[str, str]) -> SellerOrderDraft:
+    note = None if draft.stops else notes.get(draft.seller.hex())
+    return draft if note is None else dataclasses.replace(draft, note=clean_note(note))
 
 
 def _set_address(standing: StandingOrder, address: PostalAddress) -> None:

@@ -37,6 +37,7 @@ class StandingPartView(Struct, kw_only=True):
     is_route: bool
     """Whether this is the consolidated delivery of the other parts."""
     shipping_method: str
+    note: str
     holiday: ShopHoliday | None
     """Set if the seller is closed on the next date, so that nothing is ordered from them."""
     delivery_date: str
@@ -129,3 +130,5 @@ class EditStandingOrder(RpcRequest[StandingOrderView], tag="standing_order.edit"
     weekdays: dict[str, int] = field(default_factory=dict)
     """The delivery or pickup weekday by seller's ID in hex; 1 is Monday."""
     shipping_address: PostalAddress | None = None
+    notes: dict[str, str] = field(default_factory=dict)
+    """The note that goes with each order, by seller's ID in hex; "" for none."""

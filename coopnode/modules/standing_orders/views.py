@@ -80,6 +80,7 @@ def _build_part(
         items=items,
         is_route=bool(draft.stops),
         shipping_method=limit.shipping_method,
+        note=draft.note,
         delivery_date=wanted,
         is_day_available=not wanted
         or schedule is None

@@ -96,7 +96,9 @@ def request_quote(
         request_fields = dict(request_fields)
         private = {"vat_id": request_fields.pop("vat_id"), **private}
     customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
-    private = msgspec.to_builtins(customer) | _build_note_fields(note)
+    private = msgspec.to_builtins(customer)
+    if note := clean_note(note):  # private, since it may hold a door code
+        private["text"] = note
     address = customer.shipping_address
     terms = SellerTerms(mailbox.tx, mailbox.context, seller)
     _require_open(mailbox, terms, request_fields)
@@ -194,16 +196,16 @@ def _require_open(mailbox: MessageBox, terms: SellerTerms, request: Mapping[str,
         raise NodeError(terms.holiday.describe(name), status=409, code="seller_away")
 
 
-def _build_note_fields(note: str) -> dict[str, str]:
-    """Return the private field for a buyer's note, which may hold a door code. Raises InvalidInputError."""
+def clean_note(note: str) -> str:
+    """Return a buyer's note as it is sent. Raises InvalidInputError."""
     text = "\n".join(" ".join(line.split()) for line in note.strip().splitlines())
     if not text:
-        return {}
+        return ""
     if len(text) > MAX_NOTE_CHARS:
         raise InvalidInputError("Shorten your note to {limit} characters.", limit=MAX_NOTE_CHARS)
     with sending.checking_input():
         events.parse_event_kind({"event": OrderEventKind.COMMENT.value, "text": text})
-    return {"text": text}
+    return text
 
 
 def save_authorization(

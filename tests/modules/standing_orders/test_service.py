@@ -110,10 +110,10 @@ class Site:
         views = (self.shop.view_order("anna", row["id"]) for row in rows)
         return [(view["status"], view["total"]["minor"], view["delivery_date"]) for view in views]
 
-    def start_as_consumer(self) -> None:
+    def start_as_consumer(self, note: str = "") -> None:
         user = self.company.call(get_user, CLARA)
         draft = checkout.SellerOrderDraft(
-            self.shop.net["anna"].member_id, (("flour", 2),), PriceLimit(500, "EUR", "parcel")
+            self.shop.net["anna"].member_id, (("flour", 2),), PriceLimit(500, "EUR", "parcel"), note=note
         )
         self.company.act(checkout.check_out, "x" * 28, [draft], CUSTOMER | {"email": CLARA}, {})
         self.company.call(order_history.add_checkouts, user, ["x" * 28])
@@ -203,6 +203,17 @@ def test_higher_price_needs_consent(site: Site) -> None:
     site.run_at("2027-04-05 04:00Z")
     assert not site.view().parts[0].is_awaiting_approval
     assert site.list_sales() == [FIRST, ("quoted", 600, ""), ("accepted", 600, "2027-04-06")]
+
+
+def test_note_is_repeated_until_it_is_edited(site: Site) -> None:
+    site.start_as_consumer("Gate code 4711")
+    site.run_at("2027-03-27 04:00Z")
+    site.run_at("2027-03-29 04:00Z")
+    site.edit(notes={site.view().parts[0].member: ""})
+    site.run_at("2027-04-03 04:00Z")
+    site.run_at("2027-04-05 04:00Z")
+    sales = site.shop.list_orders("anna", sort="date")["orders"]
+    assert [site.shop.view_order("anna", sale["id"])["note"] for sale in sales] == [*["Gate code 4711"] * 2, ""]
 
 
 def test_skip_pause_edit_and_end(site: Site) -> None:
