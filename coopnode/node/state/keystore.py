@@ -393,7 +393,10 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             and keys.derive_public_key(member_keys.signing_seed) == current_key
         )
     except InvalidTag as error:
-        raise WrongPassphraseError("Wrong passphrase. Nothing was changed; try again.") from error
+        raise WrongPassphraseError(
+            "Wrong passphrase. Nothing was changed; try again. If it is lost, run `coopnode restore --from ADDRESS` "
+            "with your recovery sheet."
+        ) from error
     except (KeyError, ValueError, TypeError, RecursionError, ProtocolError) as error:
         raise NodeError("{path} is damaged. Restore it from your backup.", path=path) from error
     if not matches:  # a single flipped bit in the seed would make all our signatures invalid

@@ -47,6 +47,11 @@ def test_intact_node_is_left_alone(mill: NodeCli) -> None:
     assert mill.list_skus() == ["flour"]
 
 
+def test_full_disk_is_named(mill: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 0)
+    assert diagnose(mill) == ["full_disk"]
+
+
 @pytest.mark.parametrize(
     ("lost", "code"), [("", "no_shop"), ("keys.json", "no_shop"), ("node.db", "no_shop"), (None, "unreadable_keys")]
 )

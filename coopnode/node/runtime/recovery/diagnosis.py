@@ -42,6 +42,12 @@ def diagnose_files(data_dir: DataDirectory, report: DoctorReport) -> NodeAcciden
         return NO_SHOP
     if report.keys is None and any(result.component == "keys" for result in report.errors):
         return NodeAccident("unreadable_keys", Message("This node's keys cannot be read."), _RESTORE_ADVICE)
+    if any(result.component == "disk" for result in report.errors):  # Every repair needs space.
+        return NodeAccident(
+            "full_disk",
+            Message("This node's disk is full."),
+            Message("Free some space, and the node resumes by itself."),
+        )
     if any(result.is_repairable for result in report.errors):
         return NodeAccident(
             "damaged_data",

@@ -13,6 +13,7 @@ from coopnode.common.rpc import RpcRequest
 AccidentCode = Literal[
     "no_shop",
     "unreadable_keys",
+    "full_disk",
     "damaged_data",
     "restored_elsewhere",
     "stolen_keys",
