@@ -234,7 +234,8 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
     elif order.status in _FAILED_STATUSES:
         advice = _describe_acceptance(order)
     elif not (order.payment.awaits_tax or order.payment.awaits_stock) and (
-        order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER
+        (order.is_awaiting_payment and not _has_reported_full_payment(order))
+        or event_kind == OrderEventKind.PAYMENT_REMINDER
     ):
         advice = _("Please pay using the details below.")
     elif order.display_status == "ready":
@@ -242,6 +243,10 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
     else:
         advice = _("Any questions? Write to the shop on your order page.")
     return EmailSection(lines=[advice], button=EmailLink(label, page_url))
+
+
+def _has_reported_full_payment(order: OrderView) -> bool:
+    return order.total is not None and order.reported_paid.minor >= order.total.minor
 
 
 def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
@@ -416,6 +421,8 @@ def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator
         return
     due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))
     yield f"{due}, {_('by {day}', day=i18n.format_date(payment.due_ms))}" if payment.due_ms else due
+    if order.reported_paid.minor > order.paid.minor:
+        yield _("You reported a payment of {price}.", price=format_money(order.reported_paid.minor, order.currency))
     if payment.url or payment.link_status:
         yield _("You can pay online on your order page.")
     elif payment_views.has_payee_details(payment):

@@ -228,15 +228,19 @@ def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
 
 
 def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]]:
-    """Return the form fields that add these orders' products to the cart.
+    """Return the form fields that add these orders' products to the cart, for the same way of delivery.
 
     Deposits, delivery services and quoted items from outside the catalog are left out.
     """
     items: list[tuple[str, Quantity, str]] = []
+    methods = []
     for order in orders:
         if not order.is_combined_delivery:
             items += [(order.member, item.quantity, item.sku) for item in order.requested_items if item.sku]
-    return get_cart_fields(items)
+            if order.shipping_method and not order.collector:
+                methods.append(("shipping_method", f"{order.member}:{order.shipping_method.name}"))
+    fields = get_cart_fields(items)
+    return fields + methods if fields else []
 
 
 def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[str, str]]:

@@ -47,6 +47,21 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
     assert "Mill Lane 9" in (await gil.page("/account/addresses")).text, "the first address is saved"
 
 
+async def test_buyer_who_has_reported_their_payment_is_not_asked_again(shop: RunningNode) -> None:
+    await set_up_seller(shop)
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    path = await order_by_parcel(gil)
+    fields = {row.get("name"): row.get("value") for tag, row in (await gil.page(path)).tags if tag == "input"}
+    assert str(fields["shipping_method"]).endswith(":Parcel"), "for buying again"
+    await gil.post(path, {"order": str(fields["order"]), "action": "report_payment"})
+    await take_emails(shop)
+    await seller_action(shop, "cancel", lines=[[0, 1]])
+    (email,) = await take_emails(shop)
+    assert "You reported a payment of €8.10." in get_text(email)
+    assert "Please pay" not in get_text(email)
+
+
 async def test_unconfirmed_address_gets_email_without_the_guests_text(coop: LocalCoop, shop: RunningNode) -> None:
     guest = BuyerBrowser(shop)
     members = await member_ids(shop)
