@@ -14,7 +14,7 @@ from coopnode.protocol.durations import DAY_MS
 from tests.system import checks, operators, trade, votes
 from tests.system.coop import Coop
 from tests.system.machine import Machine
-from tests.system.model import BACKUP_DELAY_S, BOX_SKU
+from tests.system.model import BACKUP_DELAY_S, BOX_SKU, Order
 from tests.system.world import Accident
 
 
@@ -97,26 +97,30 @@ def _lose_disk(coop: Coop, victim: Machine) -> None:
 
 def _restore_old_file(coop: Coop, victim: Machine) -> None:
     """Go back to a backup file, which the continuous backup has to bring up to date."""
+    phone_order = trade.take_phone_order(coop, victim)
     file = victim.cli("backup", str(coop.base))["file"]
+    trade.enter_part_payment(coop, phone_order)
     _lose_data(coop, victim)
     victim.cli("restore", file)
     operators.confirm_destinations(coop, victim)
-    _start_on_old_data(coop, victim, is_noticed=True)
+    _start_on_old_data(coop, victim, phone_order, is_noticed=True)
 
 
 def _put_back_old_image(coop: Coop, victim: Machine) -> None:
     """Put an old copy of the disk back by hand, without telling the node."""
+    phone_order = trade.take_phone_order(coop, victim)
     victim.kill()
     _copy_disk(victim, coop.spare)
     victim.start()
     checks.check_connections(coop, coop.find_group(victim))
+    trade.enter_part_payment(coop, phone_order)
     _lose_data(coop, victim)
     _copy_disk(coop.spare, victim)
     is_image = coop.rng.random() < 0.5
     coop.log(f"{victim} starts from {'a disk image' if is_image else 'copied files'}")
     if is_image:  # unlike copied files, it cannot tell that it is a copy
         DataDirectory(victim.home).record_origin()
-    _start_on_old_data(coop, victim, is_noticed=not is_image)
+    _start_on_old_data(coop, victim, phone_order, is_noticed=not is_image)
 
 
 def _lose_data(coop: Coop, victim: Machine) -> None:
@@ -130,8 +134,8 @@ def _lose_data(coop: Coop, victim: Machine) -> None:
     coop.sales.record_data_loss(victim.name, coop.clock.monotonic_s(), waits_for_holder=is_upgraded)
 
 
-def _start_on_old_data(coop: Coop, victim: Machine, *, is_noticed: bool) -> None:
-    """Sell at once. If the node then finds that its backup has more orders, let it add them."""
+def _start_on_old_data(coop: Coop, victim: Machine, phone_order: Order, *, is_noticed: bool) -> None:
+    """Sell at once, and redo lost work. If the node then finds that its backup has more orders, let it add them."""
 
     def is_outdated() -> bool:
         return "outdated_copy" in victim.list_alerts()
@@ -141,6 +145,8 @@ def _start_on_old_data(coop: Coop, victim: Machine, *, is_noticed: bool) -> None
 
     victim.start()
     started_ms = coop.clock.now_ms()
+    if victim is not coop.left_behind:  # Release 0.3 would count the payment twice.
+        trade.enter_part_payment(coop, phone_order)
     if is_noticed:
         checks.check_shop(coop, victim)
     else:
@@ -149,6 +155,7 @@ def _start_on_old_data(coop: Coop, victim: Machine, *, is_noticed: bool) -> None
     coop.clock.wait_for(lambda: is_outdated() or is_backed_up(), f"{victim} to compare its data with its backup")
     if is_outdated():
         operators.recover(coop, victim)
+    trade.settle_phone_order(coop, phone_order)
     _take_stock(coop, victim)
     operators.dismiss_reports(coop, victim)
 

@@ -71,6 +71,8 @@ class Order:
     """Of the order and its invoice. Set once it is paid."""
     is_on_fork: bool = False
     """Whether a copy of the node took it before it could know of the other. Its numbers may then be used twice."""
+    payment_entry_count: int = 0
+    """How often staff have entered its part payment: twice if they redid it after a restore."""
     is_confirmed: bool = False
     """Whether its site has answered before it would have given up waiting for a holder."""
     may_be_lost: bool = False

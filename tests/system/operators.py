@@ -120,11 +120,11 @@ def dismiss_thief(coop: Coop, member: Machine) -> None:
 
 
 def dismiss_reports(coop: Coop, member: Machine) -> None:
-    """Dismiss what `recover` cannot repair: orders that no copy has, and numbers that were used twice."""
+    """Dismiss what `recover` cannot repair: orders that no copy has, and numbers or payments that both copies have."""
     orders = [order for order in coop.sales.orders if order.site == member.name]
     has_cause = {
         "outdated_copy": any(order.is_lost for order in orders),
-        "conflicting_orders": any(order.is_on_fork for order in orders),
+        "conflicting_orders": any(order.is_on_fork or order.payment_entry_count > 1 for order in orders),
     }
     if alerts := member.list_alerts().intersection(has_cause):
         advice = member.try_cli("recover").stdout

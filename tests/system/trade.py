@@ -17,6 +17,7 @@ from tests.system.model import BOX_SKU, INITIAL_STOCK, PRICE_MINOR, Order
 from tests.system.network import PUBLIC_PREFIX
 
 CROWD_SIZE = 4
+PART_PAYMENT_MINOR = 100
 UNANSWERED_STATES = ("requested", "quoted", "ordered")
 
 
@@ -142,10 +143,40 @@ def complete_orders(coop: Coop, group: Sequence[Machine]) -> None:
             continue
         if not order.may_be_lost:
             wait_for_answer(coop, order, "accepted")
-        order_id = coop.clock.wait_for(partial(find_answered, seller, order), f"the seller to have {order}")
-        seller.call("invoice.issue", order=order_id, billing=BILLING)
-        coop.interrupt()
-        order.numbers = get_numbers(seller.call("order.submit_action", order=order_id, action="confirm_payment"))
+        _settle(coop, order)
+
+
+def _settle(coop: Coop, order: Order) -> None:
+    seller = coop.members[order.seller]
+    order_id = coop.clock.wait_for(partial(find_answered, seller, order), f"the seller to have {order}")
+    seller.call("invoice.issue", order=order_id, billing=BILLING)
+    coop.interrupt()
+    order.numbers = get_numbers(seller.call("order.submit_action", order=order_id, action="confirm_payment"))
+
+
+def take_phone_order(coop: Coop, seller: Machine) -> Order:
+    """Enter an order for which the buyer will pay a part in advance. `settle_phone_order` completes it."""
+    order = create_order(coop, seller, seller)
+    items = [{"sku": BOX_SKU, "quantity": order.quantity}]
+    seller.call("order.create", items=items, customer={"name": order.customer})
+    return order
+
+
+def enter_part_payment(coop: Coop, order: Order) -> None:
+    """Enter the payment unless the node shows it, as staff do who go through their receipts after a restore."""
+    seller = coop.members[order.seller]
+    order_id = find_answered(seller, order)
+    if not seller.call("order.show", order=order_id, side="seller")["paid"]["minor"]:
+        seller.call("order.submit_action", order=order_id, action="confirm_payment", amount_minor=PART_PAYMENT_MINOR)
+        order.payment_entry_count += 1
+
+
+def settle_phone_order(coop: Coop, order: Order) -> None:
+    """The part payment must count once, however often it was entered. Then the buyer pays the rest."""
+    seller = coop.members[order.seller]
+    view = seller.call("order.show", order=find_answered(seller, order), side="seller")
+    assert view["paid"]["minor"] == PART_PAYMENT_MINOR, f"{order} shows {view['paid']} as paid in advance"
+    _settle(coop, order)
 
 
 def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
