@@ -390,7 +390,7 @@ class AmendedItemInput(AdminInput, frozen=True, kw_only=True):
 
 
 class AmendmentInput(OrderActionInput, frozen=True, kw_only=True):
-    """Changes to an accepted order. All but `items` and `reason` need customer_prices:write."""
+    """Changes to an accepted order. All but `items`, `reason` and `restock` need customer_prices:write."""
 
     items: Annotated[tuple[AmendedItemInput, ...], Meta(max_length=1_000)] = ()
     keep_prices: Annotated[bool, describe_field("Do not evaluate quantity prices and shipping rates again.")] = False
@@ -399,6 +399,7 @@ class AmendmentInput(OrderActionInput, frozen=True, kw_only=True):
     discount_bp: Annotated[Natural, describe_field("Instead of `discount_minor`: 1000 is 10 % of the goods.")] = 0
     discount_sku: Annotated[str, describe_field("Limits the discount to one product.")] = ""
     remove_discounts: Annotated[bool, describe_field("Withdraw the earlier discounts.")] = False
+    restock: Annotated[bool, describe_field("Put removed goods back on sale even if they are sold out.")] = False
     reason: _Text = ""
 
 

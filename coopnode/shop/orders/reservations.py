@@ -30,6 +30,7 @@ from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.reducer import apply_message
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits as guest_limits
@@ -182,10 +183,17 @@ def reconcile_recovered_order(
         return reduce_thread(thread.without(newer | later))
 
     record_as_deducted(tx, thread_id, replay_until(-1), replay_until(restored_ms))
+    terms = SellerTerms(tx, context, context.member_id)
     unmerged: defaultdict[str, list[StockMovement]] = defaultdict(list)
     for at_ms in sorted({at_ms for at_ms in recovered.values() if merged_ms < at_ms < restored_ms}):
-        for sku, sold_milli in _compare_sold(replay_until(at_ms - 1), replay_until(at_ms)).items():
-            unmerged[sku].append(StockMovement(records.make_stock_key(sku), -sold_milli, thread_id, repeats_ms=at_ms))
+        state = replay_until(at_ms)
+        for sku, sold_milli in _compare_sold(replay_until(at_ms - 1), state).items():
+            change_milli = -sold_milli
+            if state is not None and sku not in unmerged:
+                change_milli -= _write_off_missing(tx, context, terms, state, sku, change_milli)
+            if change_milli:
+                key = records.make_stock_key(sku)
+                unmerged[sku].append(StockMovement(key, change_milli, thread_id, repeats_ms=at_ms))
     if unmerged:
         sync_order_stock(tx, context, thread_id, order, unmerged)
 
@@ -225,7 +233,9 @@ def sync_order_stock(
     for sku in sorted({*sold, *deducted, *unmerged}):
         key = records.make_stock_key(sku)
         sku_movements = list(unmerged.get(sku, ()))
-        if change_milli := deducted.get(sku, 0) - sold.get(sku, 0):
+        taken_milli = deducted.get(sku, 0)
+        taken_milli -= _write_off_missing(tx, context, terms, order, sku, taken_milli - sold.get(sku, 0))
+        if change_milli := taken_milli - sold.get(sku, 0):
             sku_movements.append(StockMovement(key, change_milli, thread_id))
         if not sku_movements:
             continue
@@ -245,7 +255,7 @@ def sync_order_stock(
             edits.append(replace(edit, deficit_milli=max(0, -free_milli)) if deficit_milli or is_backorder else edit)
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
-        whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
+        whole_units = taken_milli // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
         if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if edits:
@@ -255,6 +265,42 @@ def sync_order_stock(
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def _write_off_missing(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState, sku: str, freed_milli: int
+) -> int:
+    """Return how much of what an order has just freed stays off sale, and record that it is no longer owed.
+
+    An edit puts no sold-out product back on sale unless the seller says so, because the goods are usually missing.
+    This is decided when the edit takes effect: the seller may correct the stock while it waits for consent.
+    """
+    thread_id = order.history[0].message.thread_id
+    if freed_milli <= 0 or get_available_quantity(tx, context, terms, sku, thread_id) != 0:
+        return 0
+    if missing_milli := min(freed_milli, _get_edited_out_milli(order, sku)):
+        stock_ledger.reduce_deficit(tx, context, sku, missing_milli, thread_id)
+    return missing_milli
+
+
+def _get_edited_out_milli(order: OrderState, sku: str) -> int:
+    """Return what the latest event that freed a SKU took out of the order, if it is an edit that does not restock."""
+    if not any(iter_events(order, OrderEventKind.AMEND)):
+        return 0
+    removed_milli = 0
+    after = OrderState(order.buyer, order.seller)
+    for event in order.history:
+        before = after
+        after = apply_message(before, event.message)
+        if _compare_sold(before, after).get(sku, 0) >= 0:
+            continue
+        removed_milli = 0
+        edit = event.body
+        if event.kind is OrderEventKind.ACCEPT_AMENDMENT and before.pending_amendment is not None:
+            edit = before.pending_amendment.body
+        if edit["event"] == OrderEventKind.AMEND and not edit.get("restock"):
+            removed_milli = (_sum_supplied_milli(before) - _sum_supplied_milli(after))[sku]
+    return removed_milli
 
 
 def reduce_deficits(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, body: Json) -> None:
@@ -316,14 +362,16 @@ def get_committed_quantity(order: OrderState, sku: str) -> Quantity:
     return decode_decimal(Decimal(_get_committed_quantities(order).get(sku, 0)) / 1_000)
 
 
-def _get_committed_quantities(order: OrderState) -> Counter[str]:
-    def count(state: OrderState) -> Counter[str]:
-        return Counter(
-            _sum_quantities_milli({**line.quoted, "quantity": encode_decimal(line.supplied)} for line in state.lines)
-        )
+def _sum_supplied_milli(order: OrderState) -> Counter[str]:
+    return Counter(
+        _sum_quantities_milli({**line.quoted, "quantity": encode_decimal(line.supplied)} for line in order.lines)
+    )
 
+
+def _get_committed_quantities(order: OrderState) -> Counter[str]:
+    supplied = _sum_supplied_milli(order)
     pending = order.pending_amendment
-    return count(order) if pending is None else count(order) | count(preview_amendment(order, pending.body))
+    return supplied if pending is None else supplied | _sum_supplied_milli(preview_amendment(order, pending.body))
 
 
 def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
@@ -19,7 +19,7 @@ from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
 from tests.support.order_emails import render_seller_email
-from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.order_environment import OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
 
@@ -160,6 +160,21 @@ def test_any_entered_weight_lets_the_order_ship_in_bulk(shop: OrderEnvironment, 
         if amend(shop, order, ("CHEESE", weight))["pending_amendment"]:
             answer(shop, order)
     assert not hand_over()
+
+
+def test_edit_puts_no_sold_out_product_back_on_sale(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 3), ("CHEESE", 9))
+    run(shop, SetStock, sku="CHEESE", quantity_milli=0)
+    for weight in ("9.4", "9.8", "9.1"):
+        amend(shop, order, ("CHEESE", weight))
+    amend(shop, order, ("PAN", 1), ("MILK", 100))
+    run(shop, SetStock, sku="PAN", quantity_milli=0)
+    amend(shop, order, ("PAN", 1), ("SCREW", 1))  # The milk was only held.
+    answer(shop, order)
+    assert [get_stock(shop, sku) for sku in ("CHEESE", "PAN", "MILK")] == [0, 0, 100]
+    amend(shop, order, ("PAN", 0), restock=True)
+    shop.send_event("bert", order, "cancel")
+    assert [get_stock(shop, sku) for sku in ("CHEESE", "PAN")] == [Decimal("9.1"), 1]
 
 
 def test_substitute_holds_stock_until_the_buyer_answers(shop: OrderEnvironment) -> None:

@@ -28,15 +28,17 @@ from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
-from coopnode.shop.orders import offers, operations, rpc_schemas, saved_replies
+from coopnode.shop.orders import offers, operations, reservations, rpc_schemas, saved_replies
 from coopnode.shop.orders.addresses import read_shipping_address
 from coopnode.shop.orders.admin import staff_orders
 from coopnode.shop.orders.admin.order_query import parse_order_query, read_parameters
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep, ListOrderDays, UpdateOrders
 from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.orders.schemas import AmendmentSchema
 from coopnode.shop.orders.web_operations import ShowPurchases, SubmitOrderForm
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.site.admin import lists
@@ -207,6 +209,17 @@ def _load_short_lines(tx: Transaction, context: NodeContext, order_id: str) -> d
     return offers.find_short_lines(tx, context, thread_id, operations.load_order(tx, thread_id))
 
 
+def _list_sold_out(tx: Transaction, context: NodeContext, amendment: AmendmentSchema) -> list[str]:
+    """Return the titles of the sold-out products whose quantity an amendment lowers."""
+    terms = SellerTerms(tx, context, context.member_id)
+    titles: dict[str, str] = {}
+    for line in amendment.lines:
+        is_lowered = line.quantity < line.previous_quantity
+        if is_lowered and reservations.get_available_quantity(tx, context, terms, line.sku, b"") == 0:
+            titles.setdefault(line.sku, line.title)  # A deposit follows its goods.
+    return list(titles.values())
+
+
 def _parse_refund(form: Form) -> RefundCardPayment:
     amount_minor = parse_event_data(form).get("amount_minor")
     return RefundCardPayment(form["order"], amount_minor, read_integer(form, "version"))
@@ -278,7 +291,8 @@ def _create_amendment_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         changes = _parse_changes(form)
         if not form.get("version", "").isdecimal():
             preview = await admin.execute(request, PreviewAmendment(order, changes))
-            return await page.render(request, form, preview=preview)
+            sold_out = await admin.node.read(_list_sold_out, admin.node.context, preview)
+            return await page.render(request, form, preview=preview, sold_out=sold_out)
         await admin.execute(request, AmendOrder(order, changes, int(form["version"])))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done=ORDER_UPDATED)
 
@@ -306,4 +320,5 @@ def _parse_changes(form: Form) -> OrderChanges:
         discount_sku=form.get("discount_on", ""),
         remove_discounts=bool(form.get("remove_discounts")),
         reason=form.get("reason", ""),
+        restock=bool(form.get("restock")),
     )

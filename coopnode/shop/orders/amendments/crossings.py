@@ -47,7 +47,7 @@ def answer_crossed_cancellation(order: OrderState) -> EventBody | None:
             draft = amendments.preview_amendment(order, {"changes": changes})
             if body := drafts.build_event(order, draft, automatic_texts.CANCELLATION_CROSSED):
                 reducer.validate_event(order, OrderSide.SELLER, body)
-                return body
+                return body | {"restock": True}  # The buyer has given the goods up, so they are not missing.
     if is_late and cancellation.reason is not None:
         return {"event": OrderEventKind.COMMENT.value, "text": automatic_texts.CANCELED_TOO_LATE}
     return None

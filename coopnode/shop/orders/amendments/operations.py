@@ -82,6 +82,8 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
         body = body or _confirm_weights(order, changes)
         if body is None:
             raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
+        if changes.restock:
+            body["restock"] = True
         reducer.validate_event(order, OrderSide.SELLER, body)
     return body
 

@@ -29,11 +29,13 @@ class OrderChanges(Struct, kw_only=True):
     remove_discounts: bool = False
     """Withdraw the discounts of earlier amendments."""
     reason: str = ""
+    restock: bool = False
+    """Put removed goods back on sale even if their product is sold out."""
 
     @property
     def affects_prices(self) -> bool:
         """Whether anything changes apart from quantities, which are charged at the usual prices."""
-        return self != OrderChanges(quantities=self.quantities, reason=self.reason)
+        return self != OrderChanges(quantities=self.quantities, reason=self.reason, restock=self.restock)
 
 
 class PreviewAmendment(RpcRequest[AmendmentSchema], tag="order.preview_amendment"):

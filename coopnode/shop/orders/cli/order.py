@@ -345,6 +345,7 @@ def _check_total(total: PriceSchema, max_total: str, currency: str) -> None:
 @click.option("--discount", default="", metavar="AMOUNT|PERCENT%", help="Take this off the price, including tax.")
 @click.option("--discount-on", default="", metavar="SKU", help="Limit the discount to this product.")
 @click.option("--remove-discounts", is_flag=True, help="Withdraw earlier discounts.")
+@click.option("--restock", is_flag=True, help="Put removed goods back on sale even if they are sold out.")
 @click.option("--reason", default="", help="Reason shown to the buyer, and next to a discount on the invoice.")
 @click.option("--dry-run", is_flag=True, help="Show the result without changing the order.")
 def amend_order(
@@ -355,6 +356,7 @@ def amend_order(
     lines: tuple[str, ...],
     keep_prices: bool,
     remove_discounts: bool,
+    restock: bool,
     dry_run: bool,
     **options: str,
 ) -> None:
@@ -374,6 +376,7 @@ def amend_order(
         discount_sku=options["discount_on"],
         remove_discounts=remove_discounts,
         reason=options["reason"],
+        restock=restock,
     )
     preview = state.execute(PreviewAmendment(name, changes))
     if not output.wants_json():
