@@ -7,7 +7,7 @@ from pathlib import Path
 
 from playwright.async_api import Page, expect
 
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders.buyer_automation import PriceLimit
@@ -105,6 +105,22 @@ async def test_weighed_pickup_is_handed_over_and_paid(page: Page, tmp_path: Path
         await expect(page.get_by_role("button", name="Handed over and paid")).to_be_hidden()
         order = await shop.perform(rpc(GetOrder), order=order["id"])
         assert (order["paid"]["minor"], order["shipments"][0]["status"]) == (1_245, "delivered")
+
+        order = await shop.perform(rpc(CreateOrder), items=[{"sku": "CHEESE", "quantity": "0.5"}])
+        await shop.perform(rpc(SetStock), sku="CHEESE", quantity_milli=0)
+        await page.goto(f"{shop.url}/admin/orders/{order['id']}")
+        await page.get_by_role("button", name="Ready for pickup").click()
+        await check_page(page, "order-ready-unweighed")
+        await page.get_by_role("link", name="Enter final weights").click()
+        await page.get_by_label("Enter the final weight").fill("0.48")
+        await page.get_by_role("button", name="Preview change").click()
+        await expect(page.get_by_label("although sold out: Cheese")).not_to_be_checked()
+        await page.get_by_role("button", name="Apply change").click()
+        await page.locator("#collected-amount").fill("20")
+        await page.get_by_role("button", name="Handed over and paid").click()
+        await expect(page.get_by_text("in change")).to_contain_text("8.05")
+        order = await shop.perform(rpc(GetOrder), order=order["id"])
+        assert (order["paid"]["minor"], order["display_status"]) == (1_195, "delivered")
     market.net.close()
 
 

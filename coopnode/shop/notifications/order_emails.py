@@ -35,6 +35,7 @@ from coopnode.shop.notifications.tables.notifications import NotificationRow
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
+from coopnode.shop.orders.amendments.weights import is_ready_notice
 from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
@@ -163,6 +164,8 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     name = order.member_name
     if event.kind is OrderEventKind.QUOTE and _is_changed_checkout(order):
         return _("Your order at {name} has changed and needs your approval.", name=name)
+    if is_ready_notice(event):
+        return _("Your order {number} at {name} is ready for pickup.", number=number, name=name)
     if day := get_new_day(event):
         return _("Your order has been moved to {day}.", day=i18n.format_day(day))
     if event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:

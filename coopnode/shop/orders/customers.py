@@ -223,6 +223,8 @@ def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_
     addresses.parse_postcode(address.country, address.postcode)
     if not is_guest or sum(map(str.isdigit, customer.phone)) >= MIN_PHONE_DIGITS:
         return
+    if customer.phone and not customer.email:
+        raise InvalidInputError("'{text}' is too short for a phone number.", text=truncate_input(customer.phone))
     if not customer.email:
         raise InvalidInputError("Enter an email address or a phone number, so that the shop can reach you.")
 

@@ -21,6 +21,7 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, Ship
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
+from coopnode.shop.orders.amendments.weights import is_ready_notice
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.shop.orders.loading import get_carrier_id
 from coopnode.shop.payments.status import is_entered_by_seller, iter_events
@@ -245,6 +246,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _describe_collecting(order, event)
         case OrderEventKind.REFUND:
             return _describe_refund(order, event)
+        case OrderEventKind.COMMENT if is_ready_notice(event):
+            return _("Ready for pickup")
         case OrderEventKind.COMMENT if day := get_new_day(event):
             return _("Moved to {day}", day=i18n.format_day(day))
         case OrderEventKind.PAYMENT_LINK:

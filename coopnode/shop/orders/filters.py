@@ -143,16 +143,17 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     times_ms = {event.action: event.sent_at_ms for event in order.history if event.rejection_reason is None}
     is_pickup = order.is_pickup and not order.collector
     is_finished = order.status in ("received", "completed") or order.display_status == "received"
-    first_shipment_ms = next((event.sent_at_ms for event in order.history if event.action == "shipment"), None)
+    shipments_ms = [event.sent_at_ms for event in order.history if event.action == "shipment" and order.shipments]
+    notices_ms = [event.sent_at_ms for event in order.history if event.description == _("Ready for pickup")]
     shipped_label = _("Ready for pickup") if is_pickup else _("Shipped")
-    if order.status == "accepted" and order.shipments:
+    if order.status == "accepted" and order.shipments and order.display_status != "ready":
         shipped_label = _("Partly ready for pickup") if is_pickup else _("Partly shipped")
     if is_unshipped(order):
         shipped_label = _("Delivered")
     steps = [
         OrderMilestone(_("Order placed"), times_ms.get("place_order")),
         OrderMilestone(_("Confirmed by the seller"), times_ms.get("accept")),
-        OrderMilestone(shipped_label, first_shipment_ms if order.shipments else None),
+        OrderMilestone(shipped_label, min(shipments_ms + notices_ms, default=None)),
         OrderMilestone(
             _("Picked up") if is_pickup else _("Received"),
             times_ms.get("receive", times_ms.get("shipment")) if is_finished else None,
@@ -168,7 +169,7 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     return reached + [step for step in steps if step.at_ms is None and not is_finished]
 
 
-def list_conversation(order: CheckoutOrderView) -> list[OrderEventView]:
+def list_conversation(order: OrderView) -> list[OrderEventView]:
     """Return the messages about an order, without the reasons for a hold that is over."""
     outdated = () if order.status == "ordered" else automatic_texts.HOLD_MESSAGES
     hidden = {automatic_texts.translate_text(text) for text in outdated}

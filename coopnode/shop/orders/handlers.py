@@ -38,6 +38,7 @@ from coopnode.shop.orders import (
     seller_automation,
     treasury_reporting,
 )
+from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.loading import get_carrier_id, is_pickup_route
 from coopnode.shop.orders.loading import load_customer as load_customer
@@ -160,6 +161,8 @@ def get_display_status(order: OrderState) -> str:
             return "order_pending"
         if "rfq" in order.request:
             return "quote_requested"
+    if find_ready_notice(order):
+        return "ready"
     if order.status is OrderStatus.ACCEPTED and order.shipments:
         return "partly_fulfilled"
     if order.status is OrderStatus.ACCEPTED and payment_status.is_awaiting_payment(order):
@@ -216,7 +219,9 @@ def _get_next_seller_action(order: OrderState) -> str:
         is_unpaid = payment_status.is_awaiting_payment(order)
         if is_unpaid and order.is_collected:
             return ""
-        return OrderEventKind.CONFIRM_PAYMENT if is_unpaid else OrderEventKind.SHIPMENT.value
+        if is_unpaid:
+            return OrderEventKind.CONFIRM_PAYMENT
+        return "" if find_ready_notice(order) else OrderEventKind.SHIPMENT.value
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE
     return OrderEventKind.INVOICE if _is_unbilled(order) else ""

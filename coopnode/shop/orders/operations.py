@@ -31,6 +31,7 @@ from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.bodies import EventBody, omit_fields
 from coopnode.protocol.orders.collecting import VIA_COLLECTOR, VIA_JOINT_PAYMENT
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
 from coopnode.protocol.orders.totals import is_deposit
@@ -55,11 +56,12 @@ from coopnode.shop.orders import (
     views,
 )
 from coopnode.shop.orders import rpc_schemas as schemas
-from coopnode.shop.orders.amendments import repricing
+from coopnode.shop.orders.amendments import repricing, weights
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.loading import get_carrier_id
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME, is_physical
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
@@ -271,9 +273,47 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
         _record_consent(mailbox, row.thread_id, request.data)
     elif kind is OrderEventKind.PLACE_ORDER and side is OrderSide.BUYER:
         _place_order(mailbox, row.thread_id, request)
+    elif request.weigh_later and side is OrderSide.SELLER and _is_new_pickup(kind, request.data):
+        mark_ready(mailbox, row.thread_id, request.data)
     else:
         send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
+
+
+def _is_new_pickup(kind: OrderEventKind, fields: Mapping[str, Any]) -> bool:
+    is_new_shipment = kind is OrderEventKind.SHIPMENT and "shipment" not in fields
+    return is_new_shipment and fields.get("status") == events.ShipmentStatus.READY
+
+
+def mark_ready(mailbox: MessageBox, thread_id: bytes, fields: Mapping[str, Any]) -> None:
+    """Send a shipment that is ready for pickup or, while it lacks final weights, only a notice.
+
+    Raises InvalidInputError.
+    """
+    order = load_order(mailbox.tx, thread_id)
+    _validate_event(order, OrderSide.SELLER, OrderEventKind.SHIPMENT, fields)
+    goods = {
+        number: line.unfulfilled
+        for number, line in enumerate(order.lines)
+        if line.unfulfilled and is_physical(line.quoted)
+    }
+    selected = {number: decode_decimal(quantity) for number, quantity in fields.get("lines", ())} or goods
+    if is_group_buy_share(order) or selected.keys().isdisjoint(weights.list_unweighed_lines(order)):
+        send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.SHIPMENT, fields)
+        return
+    _check_new_shipment(mailbox, order, fields)
+    if selected != goods or get_carrier_id(order):  # A notice covers all goods, and does not reach a carrier.
+        raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
+    if weights.find_ready_notice(order):
+        raise InvalidInputError("It is already ready for pickup.")
+    seller_automation.require_recovered(mailbox, thread_id)
+    locale = i18n.parse_locale((order.request or {}).get("language", ""), mailbox.context.config.language)
+    with i18n.use_locale(locale):
+        parts = (_("Your order is ready for pickup."), fields.get("location"), fields.get("text"))
+    body = {"event": OrderEventKind.COMMENT.value, "text": "\n".join(filter(None, parts)), "ready": True}
+    with sending.checking_event():
+        events.parse_event_kind(body)
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
 
 
 def _place_order(mailbox: MessageBox, thread_id: bytes, request: schemas.SubmitOrderAction) -> None:

@@ -36,6 +36,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits as guest_limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
+from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import OrderTable, ReservationRow
 from coopnode.shop.payments.status import iter_events
@@ -327,7 +328,9 @@ def sum_unpacked_milli(tx: Transaction, skus: Sequence[str], at_ms: int | None =
             times_ms = tx.messages.get_times_ms(thread_id)
             thread = thread.without({message_id for message_id, time_ms in times_ms.items() if time_ms > at_ms})
         order = reduce_thread(thread)
-        if order is not None and order.status is OrderStatus.ACCEPTED and not is_group_buy_share(order):
+        if order is None or is_group_buy_share(order):
+            continue
+        if order.status is OrderStatus.ACCEPTED and not find_ready_notice(order):
             packed = (line.quoted | {"quantity": encode_decimal(line.fulfilled)} for line in order.lines)
             unpacked += _get_committed_quantities(order) - Counter(_sum_quantities_milli(packed))
     return unpacked

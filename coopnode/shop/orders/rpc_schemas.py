@@ -249,6 +249,8 @@ class OrderView(Struct, kw_only=True):
     delivery_hours: str
     note: str = ""
     """What the buyer wrote when ordering."""
+    needs_weights: bool = False
+    """Whether unshipped goods still wait for their final weight."""
     collector: str | None
     """The member that picks up the goods for the buyer."""
     collector_name: str | None
@@ -579,6 +581,8 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     """Confirms a shipment for an order that still awaits its payment in advance."""
     shipping_address: schemas.PostalAddress | None = None
     """For ordering a quote that was requested without an address."""
+    weigh_later: bool = False
+    """For a new shipment that is ready for pickup: if final weights are missing, only tell the buyer."""
 
     @classmethod
     def for_seller(cls, action: str) -> SubmitOrderAction:

@@ -49,6 +49,7 @@ from coopnode.shop.orders import buyer_automation, descriptions, handlers, loadi
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
+from coopnode.shop.orders.amendments.weights import list_unweighed_lines
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.hooks import explain_late_booking
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
@@ -151,6 +152,7 @@ def build_order_view(
         warnings=list(_iter_warnings(mailbox, order, side, catalog, limit)),
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
         is_awaiting_payment=is_awaiting_payment(order),
+        needs_weights=bool(list_unweighed_lines(order)) and not is_group_buy_share(order),
         needs_invoice=bool(order.number)
         and (any(line.uninvoiced > 0 for line in order.lines) or invoices.can_invoice_shipping(order)),
         shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),

@@ -14,7 +14,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
-from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList, UpdateOrders
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
@@ -158,8 +158,21 @@ def test_any_entered_weight_lets_the_order_ship_in_bulk(shop: OrderEnvironment, 
     assert "enter the weights" in str(hand_over())
     for weight in weights:
         if amend(shop, order, ("CHEESE", weight))["pending_amendment"]:
+            assert "has not answered" in str(hand_over())
             answer(shop, order)
     assert not hand_over()
+
+
+def test_goods_that_are_ready_can_be_weighed_until_the_handover(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("CHEESE", 2), ("MILK", 1))
+    assert run(shop, UpdateOrders, orders=[order], action="ready")["updated"]
+    assert shop.view_order("bert", order)["display_status"] == "ready"
+    assert not run(shop, GetPickList)["items"]
+    for weight, total_minor in (("1.9", 4_906), ("2.1", 5_404)):
+        view = amend(shop, order, ("CHEESE", weight))
+        assert (view["display_status"], view["total"]["minor"]) == ("ready", total_minor)
+    run(shop, UpdateOrders, orders=[order], action="next")
+    assert shop.view_order("bert", order)["display_status"] == "delivered"
 
 
 def test_edit_puts_no_sold_out_product_back_on_sale(shop: OrderEnvironment) -> None:

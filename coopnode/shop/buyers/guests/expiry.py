@@ -25,6 +25,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts
+from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
 from coopnode.shop.shipping import schedules
 from coopnode.shop.shipping.order_days import get_delivery_day
@@ -83,7 +84,9 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
         return None
     kind = get_payment_kind(order)
     *_, latest = iter_events(order, OrderEventKind.ACCEPT, OrderEventKind.SHIPMENT)
-    if kind in PREPAID_KINDS and not uncollected and order.balance_due_minor > 0:
+    notice = find_ready_notice(order)
+    latest = notice or latest
+    if kind in PREPAID_KINDS and not (uncollected or notice) and order.balance_due_minor > 0:
         # A reported payment is the buyer's word, so it extends the period only once.
         grace_days = limits.load_limits(tx).payment_days * (2 if order.reported_paid_minor else 1)
         days = (order.payment_method or {}).get("due_days", 0) + grace_days

@@ -19,6 +19,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.lookup import resolve_sku
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
@@ -41,6 +42,7 @@ from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.orders.schemas import AmendmentSchema
 from coopnode.shop.orders.web_operations import ShowPurchases, SubmitOrderForm
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
+from coopnode.shop.payments.status import resolve_method
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors, read_integer
@@ -146,15 +148,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             version = read_integer(form, "version")
             data = parse_event_data(form)
+            change_minor = _get_change_minor(view, data) if "handed_over" in form else 0
+            if change_minor:
+                data["amount_minor"] -= change_minor
             action = rpc_schemas.SubmitOrderAction(
                 order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
             )
-            await admin.execute(request, replace(action, shipping_address=read_shipping_address(form)))
-            for shipment in view.shipments if "handed_over" in form else ():
-                if shipment.status != ShipmentStatus.DELIVERED.value and not shipment.received:
-                    data = {"shipment": shipment.number, "status": ShipmentStatus.DELIVERED.value}
-                    update = rpc_schemas.SubmitOrderAction(order, OrderEventKind.SHIPMENT, data, view.side)
-                    await admin.execute(request, update)
+            await admin.execute(
+                request, replace(action, shipping_address=read_shipping_address(form), weigh_later=True)
+            )
+            for fields in _list_handovers(view) if "handed_over" in form else ():
+                handover = rpc_schemas.SubmitOrderAction(order, OrderEventKind.SHIPMENT, fields, view.side)
+                await admin.execute(request, handover)
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")
@@ -163,6 +168,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 summary = ""  # The error names the product and its stock.
             errors = FormErrors.of(summary or error)
             return await page.render(request, form, errors)
+        if change_minor:  # No redirect, because a link must not be able to state an amount.
+            return await page.render(request, form, change=PriceSchema.from_minor(change_minor, view.currency))
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done=ORDER_UPDATED)
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
@@ -202,6 +209,30 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     erased = flash("erased", "The name and address have been erased.")
     yield operation_route(admin, f"{page.path}/erase", rpc_schemas.EraseCustomerData, page.path, erased, _parse_erasure)
     yield from _create_amendment_routes(admin)
+
+
+def _list_handovers(order: rpc_schemas.OrderView) -> list[Json]:
+    """Return the fields of the `shipment` events which record that the buyer has got all that was ready."""
+    delivered = ShipmentStatus.DELIVERED.value
+    handovers: list[Json] = [
+        {"shipment": shipment.number, "status": delivered}
+        for shipment in order.shipments
+        if shipment.status != delivered and not shipment.received
+    ]
+    goods = [line for line in order.lines if line.unfulfilled and not (line.is_deposit or line.fulfillment)]
+    if goods and order.display_status == "ready":
+        lines = [[line.line, encode_decimal(line.unfulfilled)] for line in goods]
+        handovers.append({"status": delivered, "lines": lines})
+    return handovers
+
+
+def _get_change_minor(order: rpc_schemas.OrderView, payment: Json) -> int:
+    """Return what a cash payment has beyond the amount due."""
+    due = order.payment.amount_due
+    chosen = order.payment.method
+    if due is None or chosen is None or resolve_method(payment.get("method", ""), chosen.kind) != "cash":
+        return 0
+    return max(0, int(payment.get("amount_minor", 0)) - due.minor)
 
 
 def _load_short_lines(tx: Transaction, context: NodeContext, order_id: str) -> dict[int, Quantity]:

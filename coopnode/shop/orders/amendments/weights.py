@@ -1,10 +1,39 @@
-"""Which goods of an order still wait for their final weight."""
+"""Which goods of an order still wait for their final weight, and whether they are ready for pickup meanwhile.
+
+A `shipment` event fixes the weights. So unweighed goods are announced as ready by a comment, and recorded as a
+shipment when they are handed over.
+"""
 
 from __future__ import annotations
 
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+
+
+def is_ready_notice(event: OrderEvent) -> bool:
+    """Return whether the seller announced with this comment that the rest of the order can be picked up."""
+    is_sellers_comment = event.kind is OrderEventKind.COMMENT and event.side is OrderSide.SELLER
+    return is_sellers_comment and event.reason is None and event.message.body.get("ready") is True
+
+
+def find_ready_notice(order: OrderState) -> OrderEvent | None:
+    """Return the notice that an order's unshipped goods are ready, unless goods were shipped or added since."""
+    if order.status is not OrderStatus.ACCEPTED:
+        return None
+    notice = None
+    adds_goods = False
+    for event in order.history:
+        if event.reason is not None:
+            continue
+        if is_ready_notice(event):
+            notice = event
+        elif event.kind is OrderEventKind.AMEND:
+            adds_goods = "additions" in event.body
+        elif event.kind is OrderEventKind.SHIPMENT or (event.kind is OrderEventKind.ACCEPT_AMENDMENT and adds_goods):
+            notice = None
+    return notice
 
 
 def list_unweighed_lines(order: OrderState) -> list[int]:

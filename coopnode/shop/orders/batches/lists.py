@@ -22,6 +22,7 @@ from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders import loading
+from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.exports import UTF8_BOM
 from coopnode.shop.orders.operations import select_sales
@@ -30,7 +31,7 @@ from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.joint import find_joint_payment
-from coopnode.shop.payments.status import is_awaiting_payment, is_paid_in_person
+from coopnode.shop.payments.status import CHECK, get_method_kind, is_awaiting_payment, is_paid_in_person
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 DELIVERY_COLUMNS = (
@@ -53,7 +54,7 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
     rows = select_sales(tx, context, request, [OrderStatus.ACCEPTED])
     waiting = _list_waiting(tx, context, request)
     for row, order in iter_orders(tx, rows + waiting if request.include_waiting else rows):
-        if loading.is_pickup_route(order):
+        if loading.is_pickup_route(order) or find_ready_notice(order):
             continue
         order_count += 1
         day, _hours = get_delivery_day(order)
@@ -95,6 +96,8 @@ def _list_waiting(tx: Transaction, context: NodeContext, request: OrderQuery) ->
 
 def iter_demand(order: OrderState) -> Iterator[tuple[int, Quantity]]:
     """Yield the number and quantity of each line of goods that an accepted or waiting order still needs."""
+    if find_ready_notice(order):
+        return
     for number, line in enumerate(order.lines):
         quantity = line.unfulfilled if order.number else line.ordered
         if quantity > 0 and not is_deposit(line.quoted):
@@ -128,12 +131,18 @@ def _iter_stops(
         if not stop.goods:
             continue
         payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
-        is_due = is_paid_in_person(payable) and payable.balance_due_minor > 0
+        is_due = (is_paid_in_person(payable) or _awaits_check(payable)) and payable.balance_due_minor > 0
         # A joint payment is collected once, and where the buyer is met: not where a carrier loads the goods.
         if is_due and not loading.get_carrier_id(order) and payable.quote_id not in charged:
             charged.add(payable.quote_id)
             stop.to_collect = PriceSchema.from_minor(payable.balance_due_minor, payable.currency)
         yield stop
+
+
+def _awaits_check(order: OrderState) -> bool:
+    """Return whether the goods wait for a check that the buyer has not reported as sent."""
+    is_by_check = order.payment_method is not None and get_method_kind(order.payment_method) == CHECK
+    return is_by_check and order.status is OrderStatus.ACCEPTED and not order.reported_paid_minor
 
 
 def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: OrderState) -> schemas.DeliveryStop:

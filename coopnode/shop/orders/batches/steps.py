@@ -14,12 +14,13 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, descriptions, handlers, operations, seller_automation, sending
-from coopnode.shop.orders.amendments.weights import list_unweighed_lines
+from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
 from coopnode.shop.orders.batches.lists import list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
@@ -93,6 +94,8 @@ def announce_shortage(sale: BulkSale) -> None:
 def _take_next_step(sale: BulkSale) -> None:
     if sale.order.status is OrderStatus.ORDERED:
         _accept(sale)
+    elif find_ready_notice(sale.order):
+        _deliver(sale)
     elif sale.order.status is OrderStatus.ACCEPTED:
         _ship(sale)
     elif sale.order.status is OrderStatus.SHIPPED and list_open_shipments(sale.order):
@@ -123,7 +126,7 @@ def _deliver(sale: BulkSale) -> None:
     shipments = list_open_shipments(sale.order)
     for shipment in shipments:
         sale.send(OrderEventKind.SHIPMENT, shipment=shipment.number, status=ShipmentStatus.DELIVERED.value)
-    if not shipments:
+    if not shipments or find_ready_notice(sale.order):
         _fulfill(sale, ShipmentStatus.DELIVERED)
 
 
@@ -134,10 +137,16 @@ def _fulfill(sale: BulkSale, status: ShipmentStatus) -> None:
         raise InvalidInputError("It has nothing to ship. Status: {label}.", label=_get_label(sale.order))
     if any("fulfillment" in line for line in goods):
         raise InvalidInputError("It has a digital product or a service. Open the order to deliver it.")
-    if list_unweighed_lines(sale.order):
+    if sale.order.pending_amendment is not None:
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    can_weigh_later = status is ShipmentStatus.READY and not is_group_buy_share(sale.order)
+    if list_unweighed_lines(sale.order) and not can_weigh_later:
         raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
     operations.require_payment(sale.order)
-    sale.send(OrderEventKind.SHIPMENT, status=status.value)
+    if can_weigh_later:
+        operations.mark_ready(MessageBox(sale.tx, sale.context), sale.thread_id, {"status": status.value})
+    else:
+        sale.send(OrderEventKind.SHIPMENT, status=status.value)
 
 
 def _confirm_payment(sale: BulkSale) -> None:

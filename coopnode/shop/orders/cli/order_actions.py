@@ -158,7 +158,7 @@ def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields
 @_unpaid_option
 @_text_option
 def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
-    """Mark items as ready for pickup."""
+    """Mark items as ready for pickup. Missing final weights can be entered until the handover."""
     data = {"status": "ready", **fields}
     _submit_action(state, name, "shipment", SELLER, data, lines=lines)
 
@@ -412,7 +412,9 @@ def _submit_action(
         currency = str(data.get("currency") or state.execute(rpc_schemas.GetOrder(name, side)).currency)
         data["amount_minor"] = parse_price_input(amount, currency, is_signed=True)
     view = state.execute_and_broadcast(
-        rpc_schemas.SubmitOrderAction(name, action, data, side, keep_price=keep_price, ship_unpaid=ship_unpaid)
+        rpc_schemas.SubmitOrderAction(
+            name, action, data, side, keep_price=keep_price, ship_unpaid=ship_unpaid, weigh_later=True
+        )
     )
     print_action_result(view, action)
 
