@@ -304,7 +304,7 @@ def _index_order(
         order.currency,
         get_next_action(order, side, customer),
         tx.messages.get_first_activity_ms(thread_id) if previous is None else previous.created_at_ms,
-        tx.messages.get_last_activity_ms(thread_id),
+        _get_updated_ms(mailbox, thread_id, order, side, previous),
         checkout_id,
         customer.name,
         is_guest_party(order.buyer),
@@ -326,6 +326,18 @@ def _index_order(
     hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
     if side is OrderSide.SELLER:  # after the hooks, since credit secures a booking
         delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
+
+
+def _get_updated_ms(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, previous: OrderRow | None
+) -> int:
+    """Other systems poll sales by this time, so it also advances when old messages are recovered or merged."""
+    updated_ms = mailbox.tx.messages.get_last_activity_ms(thread_id)
+    if side is not OrderSide.SELLER:
+        return updated_ms
+    if previous is None or previous.notified_count + previous.own_event_count != len(order.history):
+        return max(updated_ms, mailbox.context.env.now_ms())
+    return max(updated_ms, previous.updated_at_ms)
 
 
 def run_order_tasks(mailbox: MessageBox) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
@@ -9,7 +11,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices import archive
 from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
-from coopnode.shop.orders.tables.orders import OrderRow
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.webhooks.tables.webhooks import WebhookEvent, WebhookTable
 
 ORDER_EVENT_TYPES = {
@@ -55,6 +57,13 @@ def publish_sale_events(
         tx.table(WebhookTable).publish(WebhookEvent(event_id, event_type, context.env.now_ms(), thread_id))
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             index_documents(tx, thread_id, order)
+
+
+def announce_copied_sale(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
+    """Have webhooks and polling deliver a sale from another copy of the shop, which may never have done so."""
+    publish_sale_events(tx, context, thread_id, order, None)
+    if row := tx.table(OrderTable).get(thread_id, OrderSide.SELLER):
+        tx.table(OrderTable).save(replace(row, updated_at_ms=context.env.now_ms()))
 
 
 def index_documents(tx: Transaction, thread_id: bytes, order: OrderState) -> None:

@@ -17,7 +17,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.shop.orders import numbering, replay, reservations
+from coopnode.shop.orders import integration_events, numbering, replay, reservations
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables import order_rows
 from coopnode.shop.payments.status import is_joint_payment, iter_events
@@ -71,7 +71,9 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     if is_new:
         order_rows.copy_order_rows(tx, source.tx, thread_id)
     if get_party_member_id(theirs.seller) == mailbox.context.member_id:
-        if not is_new:
+        if is_new:
+            integration_events.announce_copied_sale(tx, mailbox.context, thread_id, theirs)
+        else:
             reservations.record_as_deducted(tx, thread_id, _reduce_without(thread, missing), theirs)
         numbering.report_duplicates(tx, thread_id, theirs)
     return True

@@ -10,6 +10,6 @@ MANIFEST = Manifest(
     admin_routes={"admin": ["/admin/webhooks"]},
     jobs={"http_jobs": ["webhook"]},
     tasks={"integration expiry": "tasks:expire_idempotency_keys"},
-    hooks={"webhooks": ["list_destinations"]},
+    hooks={"recovery": ["adopt_private_state"], "webhooks": ["list_destinations"]},
     menu=[MenuEntry("integrations", Message("Webhooks"), "/admin/webhooks", "security:write", position=30)],
 )

@@ -18,7 +18,7 @@ from coopnode.node.runtime.backups import other_copy, state, status
 from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult, TakeOverPublishing
 from coopnode.node.state import catalog_history, fork_report, keystore
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
-from coopnode.node.storage import open_database
+from coopnode.node.storage import Transaction, open_database
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.buyers.guests import limits
@@ -33,6 +33,8 @@ from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.webhooks import idempotency
+from coopnode.shop.webhooks.tables.webhooks import WebhookEndpointRow, WebhookTable
 from tests.support.backups import get_sheet, write_file, write_old_file
 from tests.support.members import sign_head
 from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
@@ -356,6 +358,38 @@ def test_returned_order_keeps_its_date(market: OrderEnvironment) -> None:
     meet_peers(market)
     (after,) = market.list_orders("anna")["orders"]
     assert (after["id"], after["created_at_ms"]) == (order, before["created_at_ms"])
+
+
+def test_other_systems_learn_of_recovered_orders_and_cannot_repeat_a_merged_request(market: OrderEnvironment) -> None:
+    def subscribe(tx: Transaction) -> None:
+        tx.table(WebhookTable).save_endpoint(WebhookEndpointRow("erp", "https://erp.example", "order.*", 1, b""))
+
+    def read(function: Any, *args: Any) -> Any:
+        return market.net["anna"].context.database.read(function, *args)
+
+    def list_events() -> set[str]:
+        sql = "SELECT key FROM jobs WHERE kind = 'webhook'"
+        return {row[0] for row in read(lambda tx: tx.connection.execute(sql).fetchall())}
+
+    def poll(since_ms: int) -> set[str]:
+        return {thread.hex() for thread in read(lambda tx: tx.table(OrderTable).list_sales_updated_since(since_ms))}
+
+    receipt = idempotency.compute_fingerprint("token", "receipt-1", b"")
+    market.net["anna"].context.database.write(subscribe)
+    market.net["anna"].context.database.write(idempotency.claim_key, receipt, market.net["anna"].context.env.now_ms())
+    copied = sell(market, 2)
+    returned = market.buy(("flour", 3))
+    events = list_events()
+    boot_image(market)
+    market.net["anna"].context.database.write(subscribe)
+    since_ms = market.net["anna"].context.env.now_ms()
+    meet_peers(market)
+    assert poll(since_ms) == {returned}
+    since_ms = market.net["anna"].context.env.now_ms() + 1
+    merge(market, "lost")
+    assert poll(since_ms) == {copied}
+    assert list_events() == events != set()
+    assert read(idempotency.find_previous, receipt, since_ms) is not None
 
 
 def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironment) -> None:

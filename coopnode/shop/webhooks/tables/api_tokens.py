@@ -60,6 +60,10 @@ class ApiTokenTable(FeatureTable):
         """Return the request that was made with an idempotency key, or None."""
         return self._select_one(IdempotencyRecord, "WHERE key_hash = ?", (key_hash,))
 
+    def list_requests(self) -> list[IdempotencyRecord]:
+        """Return all requests whose keys are kept."""
+        return self._select(IdempotencyRecord, "ORDER BY key_hash")
+
     def save_request(self, record: IdempotencyRecord) -> None:
         """Store a request under its idempotency key."""
         self._save(record)
