@@ -162,7 +162,7 @@ EXPORT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
 CHANGES: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "changes",
     "/api/v1/changes",
-    "Stream changes as server-sent events.",
+    "Stream changes as the server-sent events `listing`, `catalog`, `poll`, `block` and `missed`.",
     query_type=catalog_schemas.ChangeStreamRequest,
     media_type=EVENT_STREAM,
     requires_coop=False,
