@@ -156,7 +156,8 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
         if request.endpoint.response_type is AdminOrder:
             body = msgspec.json.encode(handlers.get_order(msgspec.structs.replace(call, path={"order": body.decode()})))
         return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"})
-    result = _handle(call, request)
+    with handlers.track_goods(call, request.params):
+        result = _handle(call, request)
     body = msgspec.json.encode(result)
     if fingerprint:
         # A copy of an order would outlive the customer's erasure.

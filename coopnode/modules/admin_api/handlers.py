@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import base64
 import tempfile
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from decimal import Decimal, InvalidOperation
 from functools import partial
 from pathlib import Path
@@ -44,12 +46,14 @@ from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.cart.models import validate_item_quantity
 from coopnode.shop.imports import runner
 from coopnode.shop.imports.pipeline import acquire_import_lock
 from coopnode.shop.imports.table_sources import UnreadableFileError
 from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
+from coopnode.shop.orders import late_movements
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
@@ -112,6 +116,7 @@ def _load_product(call: ApiCall, sku: str) -> AdminProduct:
     return AdminProduct(
         **msgspec.structs.asdict(_to_stock_levels(call, [item])[0]),
         listing=msgspec.convert(listing, schemas.ListingFields),
+        regular_price_minor=item.listing.get("regular_price_minor"),
         is_published=item.is_published,
         images=[image.hex() for image in item.listing.get("images", ())],
     )
@@ -293,6 +298,23 @@ def _check_quantity(quantity: Quantity) -> Decimal:
 # Orders
 
 
+def track_goods(call: ApiCall, body: object) -> AbstractContextManager[None]:
+    """Return the block in which to handle a change, so that a count before or after it stays right."""
+    at_ms = getattr(body, "occurred_at_ms", None)
+    if isinstance(body, schemas.ShipmentUpdateInput) and body.shipped_ms:
+        at_ms = late_movements.resolve_shipping_time(call.context, body.shipped_ms)
+    needed = Counter[str]()
+    if at_ms and isinstance(body, schemas.NewOrderInput):
+        for item in body.items:
+            needed[item.sku] += int(validate_item_quantity(decode_decimal(item.quantity)) * 1_000)
+    elif at_ms:
+        order = order_operations.load_order(call.tx, bytes.fromhex(call.order_id))
+        needed.update({line.quoted["sku"]: 0 for line in order.lines})
+        if isinstance(body, schemas.AmendmentInput):
+            needed.update({item.sku: 0 for item in body.items})
+    return late_movements.track_goods(call.tx, call.context, at_ms, needed, sender=call.actor.signature)
+
+
 def _build_order_query(criteria: schemas.OrderCriteria) -> OrderQuery:
     fields = {name: getattr(criteria, name) for name in schemas.OrderCriteria.__struct_fields__ if name != "q"}
     return OrderQuery(query=criteria.q.strip(), **fields)
@@ -360,7 +382,9 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 
 
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
-    order = call.execute(CreateOrder(**msgspec.structs.asdict(body)))
+    fields = msgspec.structs.asdict(body)
+    del fields["occurred_at_ms"]
+    order = call.execute(CreateOrder(**fields))
     return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
 
 
@@ -381,7 +405,7 @@ def _to_event_fields(body: schemas.OrderActionInput, *excluded: str) -> Json:
     fields = {
         name: value
         for name, value in msgspec.structs.asdict(body).items()
-        if value is not None and name not in ("expected_version", *excluded)
+        if value is not None and name not in ("expected_version", "occurred_at_ms", *excluded)
     }
     if "lines" in fields:
         fields["lines"] = [[line.line, encode_decimal(_check_quantity(line.quantity))] for line in fields["lines"]]

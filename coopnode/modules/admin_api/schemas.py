@@ -116,6 +116,7 @@ class AdminProduct(StockLevel, frozen=True, kw_only=True):
     """One of your products with its stock."""
 
     listing: ListingFields
+    regular_price_minor: Annotated[int | None, describe_field("Set while `price_minor` is a sale price.")]
     is_published: Annotated[bool, describe_field("False if it was taken out of the shop in the admin pages.")]
     images: Annotated[list[HexHash], describe_field("The images uploaded in the admin pages. The API keeps them.")]
 
@@ -153,10 +154,13 @@ _SignedQuantity = Annotated[
 _CountedAt = Annotated[
     Annotated[int, Meta(ge=10**12, le=2**53)] | None,
     describe_field(
-        "When `quantity` was true or `delta` happened. Later changes are applied to a quantity, and a later quantity "
-        "wins. If you date quantities, date deltas too: a quantity is refused if the same token has since sent an "
-        "undated delta."
+        "When `quantity` was true or `delta` happened. A quantity includes what happened before it, and the rest is "
+        "applied to it. What a token sends without a time counts as earlier than what it sends next."
     ),
+]
+_OccurredAt = Annotated[
+    Annotated[int, Meta(ge=10**12, le=2**53)] | None,
+    describe_field("When this happened, if not now. Only the stock uses it: a later count already includes it."),
 ]
 
 
@@ -194,9 +198,9 @@ class StockBatchInput(AdminInput, frozen=True, kw_only=True):
     """Stock changes that are applied in order: all of them, or none."""
 
     changes: Annotated[list[StockChangeInput], Meta(min_length=1, max_length=MAX_STOCK_CHANGES)]
-    stop_at_zero: Annotated[bool, describe_field("Set a quantity that would be negative to 0 instead of failing.")] = (
-        False
-    )
+    stop_at_zero: Annotated[
+        bool, describe_field("Instead of failing, stop a quantity at 0, and skip a delta for one that is not tracked.")
+    ] = False
     note: StockNote = ""
     counted_at_ms: _CountedAt = None
 
@@ -380,6 +384,7 @@ class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
     lines: _Lines = None
     reason: _Text | None = None
     restock: Annotated[bool | None, describe_field("Whether the goods go back on sale. Default: true.")] = None
+    occurred_at_ms: _OccurredAt = None
 
 
 class AmendedItemInput(AdminInput, frozen=True, kw_only=True):
@@ -393,6 +398,7 @@ class AmendmentInput(OrderActionInput, frozen=True, kw_only=True):
     """Changes to an accepted order. All but `items`, `reason` and `restock` need customer_prices:write."""
 
     items: Annotated[tuple[AmendedItemInput, ...], Meta(max_length=1_000)] = ()
+    occurred_at_ms: _OccurredAt = None
     keep_prices: Annotated[bool, describe_field("Do not evaluate quantity prices and shipping rates again.")] = False
     shipping_fee_minor: Annotated[Natural | None, describe_field("Gross or net, like the current fee.")] = None
     discount_minor: Annotated[Natural, describe_field("Including tax.")] = 0
@@ -433,6 +439,7 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     discount_code: str = ""
     is_paid: Annotated[bool, describe_field("Record the payment too. Needs payments:write.")] = False
     is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
+    occurred_at_ms: _OccurredAt = None
 
 
 class CustomerCorrectionInput(AdminInput, frozen=True, kw_only=True):
@@ -479,6 +486,7 @@ class ReturnInput(OrderActionInput, frozen=True, kw_only=True):
 
     lines: Annotated[list[LineInput] | None, describe_field("Default: what the buyer asked to return.")] = None
     restock: Annotated[bool, describe_field("Whether to add them to the stock.")] = True
+    occurred_at_ms: _OccurredAt = None
     text: _Text | None = None
 
 

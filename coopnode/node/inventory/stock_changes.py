@@ -18,7 +18,6 @@ from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import ABSOLUTE_REASONS, StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
-from coopnode.node.storage.tables.stock_movements import StockMovementRow
 from coopnode.protocol.catalog import records
 
 REFERENCE_BYTES = 8
@@ -36,6 +35,7 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
     levels: dict[str, ChangedStockLevel] = {}
     deficits: dict[str, int] = {}
     edits = []
+    included: list[StockEdit] = []
     counted_at_ms = request.counted_at_ms if request.skip_outdated else None
     for change in _add_sold_goods(tx, request):
         sku = change.sku
@@ -48,17 +48,23 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
             deficits[sku] = stock_ledger.load_deficit(tx, sku, quantity_milli)
         level = levels[sku]
         cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
-        if counted_at_ms and stock_ledger.is_counted_after(tx, sku, counted_at_ms):
-            continue  # That count replaces an earlier one, and includes an earlier change.
-        after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
         deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
-        edit = StockEdit(
-            sku, level.quantity_milli, after_milli, cause, deltas, change.available, counted_at_ms=counted_at_ms
+        edit = StockEdit(sku, level.quantity_milli, level.quantity_milli, cause, deltas, counted_at_ms=counted_at_ms)
+        if counted_at_ms and stock_ledger.find_later_count(tx, sku, counted_at_ms, get_author()):
+            # That count replaces an earlier one, and includes an earlier change, which only goes into the history.
+            included.extend([edit] if deltas else [])
+            continue
+        if deltas and level.quantity_milli is None and request.stop_at_zero:
+            continue  # A till's receipt also lists products that nobody counts.
+        after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
+        edit = replace(
+            edit, after_milli=after_milli, available=change.available, is_shelf_count=change.sold_milli is not None
         )
         edits.append(edit if deficit_milli == deficits[sku] else replace(edit, deficit_milli=deficit_milli))
         deficits[sku] = deficit_milli
         level.quantity_milli = after_milli
         level.available = change.available
+    stock_ledger.record_edits(tx, included, context.env.now_ms())
     stock_ledger.queue_edits(tx, context, edits)
     return list(levels.values())
 
@@ -119,15 +125,10 @@ def _compute_level(
             )
         free_milli = change.quantity_milli - (change.sold_milli or 0)
         if request.counted_at_ms is not None:
-            later = stock_ledger.list_changes_since(tx, change.sku, request.counted_at_ms)
-            if request.skip_outdated and any(map(_is_own_undated_change, later)):
-                raise InvalidInputError(
-                    "After this count of '{sku}' was taken, you sent a change without a time, which it may or may not "
-                    "include. Send changes with counted_at_ms too, and now a new count.",
-                    sku=change.sku,
-                    code="undated_change",
-                )
-            free_milli += sum(row.delta_milli for row in later)
+            sender = get_author() if request.skip_outdated else ""
+            free_milli += stock_ledger.sum_changes_since(
+                tx, change.sku, request.counted_at_ms, sender, is_shelf_count=change.sold_milli is not None
+            )
         if free_milli <= 0 and change.sold_milli is None:  # "Sold out" says nothing about open orders.
             return 0, deficit_milli
         return max(0, free_milli), max(0, -free_milli)
@@ -146,9 +147,3 @@ def _compute_level(
         # The rest came from the goods of open orders. Anything beyond those was never in the books.
         free_milli = max(free_milli, -max(deficit_milli, load_committed(tx, [change.sku]).get(change.sku, 0)))
     return max(0, free_milli), max(0, -free_milli)
-
-
-def _is_own_undated_change(row: StockMovementRow) -> bool:
-    """Return whether the caller sent a change without a time. One from a replayed queue looks like a live one."""
-    is_for_order = len(row.reference) > REFERENCE_BYTES
-    return not row.occurred_at_ms and row.author == get_author() and not is_for_order

@@ -3,6 +3,10 @@
 The signed catalog holds the quantity, and the ledger explains it. A movement stores the quantities before and after,
 so whatever has no row shows as a gap, which `list_movements` reports as a movement of its own: stock from before the
 ledger, a merge after a restore, pruned history, and an import too large to itemize.
+
+Counts and movements may arrive late. A count includes all that happened before it, and nothing else. Something without
+a time happened on arrival, except that a program which replays a queue sends it in order: what it has sent without a
+time happened before what it sends next. Such a program is called the *sender* here.
 """
 
 from __future__ import annotations
@@ -76,11 +80,14 @@ class StockEdit(Struct, frozen=True):
     """The new deficit, if it has changed. See `load_deficit`."""
     counted_at_ms: int | None = None
     """When a count or import was true, or a relative change happened, if that was before now."""
+    is_shelf_count: bool = False
+    committed_milli: int = 0
+    """See `StockMovementRow` for both."""
 
     @property
     def delta_milli(self) -> int:
-        """The sum of the relative changes."""
-        return sum(delta.change_milli for delta in self.deltas)
+        """The sum of the relative changes. The correction of a count moves no goods, so it has none."""
+        return 0 if self.cause.reason in ABSOLUTE_REASONS else sum(delta.change_milli for delta in self.deltas)
 
 
 def load_quantity(tx: Transaction, context: NodeContext, sku: str) -> int | None:
@@ -97,9 +104,30 @@ def load_deficit(tx: Transaction, sku: str, quantity_milli: int | None) -> int:
     return sum(row.deficit_milli for row in tx.stock_movements.list_latest(sku, 1))
 
 
-def is_counted_after(tx: Transaction, sku: str, at_ms: int) -> bool:
-    """Return whether a product's quantity has been stated for a later time."""
-    return any(row.counted_at_ms > at_ms for row in tx.stock_movements.list_latest(sku, 1))
+def find_later_count(tx: Transaction, sku: str, at_ms: int, sender: str) -> StockMovementRow | None:
+    """Return a product's latest movement, if the count that it passes on includes what happened at this time."""
+    for row in tx.stock_movements.list_latest(sku, 1):
+        if row.counted_at_ms > at_ms and not (sender and row.undated_count_by == sender):
+            return row
+    return None
+
+
+def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_shelf_count: bool) -> int:
+    """Return what to add to a count that was taken at this time, in thousandths.
+
+    For a count of the shelf, the caller subtracts the committed goods as they were known at that time.
+    """
+    total_milli = 0
+    for row in tx.stock_movements.list_since(sku, at_ms):
+        if row.occurred_at_ms:
+            is_included = row.occurred_at_ms <= at_ms
+        else:  # A count that is sent again still precedes what followed it the first time.
+            is_included = bool(sender) and row.author == sender and row.counted_at_ms != at_ms
+        if not is_included:
+            total_milli += row.delta_milli
+        elif is_shelf_count:
+            total_milli -= row.committed_milli
+    return total_milli
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:
@@ -137,19 +165,30 @@ def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit
 def record_edits(tx: Transaction, edits: Sequence[StockEdit], now_ms: int) -> None:
     """Only record the movements. This is for imports, which queue their records in blocks."""
     for edit in edits:
-        if edit.before_milli != edit.after_milli or edit.deficit_milli is not None or edit.delta_milli:
+        has_changed = edit.before_milli != edit.after_milli or edit.deficit_milli is not None
+        if has_changed or edit.delta_milli or edit.committed_milli:
             _append(tx, edit, now_ms)
-        elif counted_at_ms := _get_count_time(edit, now_ms):
+        elif _is_count(edit):
             # A count that confirms the quantity is no movement, but still outdates earlier counts.
-            if latest := tx.stock_movements.list_latest(edit.sku, 1):
-                tx.stock_movements.save(replace(latest[0], counted_at_ms=counted_at_ms))
-            elif edit.counted_at_ms:
+            latest = tx.stock_movements.list_latest(edit.sku, 1)
+            if latest and (not edit.counted_at_ms or latest[0].reason in ABSOLUTE_REASONS):
+                tx.stock_movements.save(_with_count(latest[0], edit, now_ms))
+            elif edit.counted_at_ms:  # It must be known which movements arrived before it.
                 _append(tx, edit, now_ms)
 
 
-def _get_count_time(edit: StockEdit, now_ms: int) -> int:
-    """Return 0 for a relative change. Never in the future, so that a fast clock cannot block later counts."""
-    return min(edit.counted_at_ms or now_ms, now_ms) if edit.cause.reason in ABSOLUTE_REASONS else 0
+def _is_count(edit: StockEdit) -> bool:
+    return edit.cause.reason in ABSOLUTE_REASONS and not edit.deltas
+
+
+def _with_count(row: StockMovementRow, count: StockEdit, now_ms: int) -> StockMovementRow:
+    """The time is never in the future, so that a fast clock cannot block later counts."""
+    return replace(
+        row,
+        counted_at_ms=min(count.counted_at_ms or now_ms, now_ms),
+        is_shelf_count=count.is_shelf_count,
+        undated_count_by="" if count.counted_at_ms else count.cause.author,
+    )
 
 
 def record_large_import(tx: Transaction, cause: StockCause, now_ms: int) -> None:
@@ -159,40 +198,31 @@ def record_large_import(tx: Transaction, cause: StockCause, now_ms: int) -> None
 
 def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
     cause = edit.cause
-    number = 1
-    before_milli = edit.before_milli
-    counted_at_ms = _get_count_time(edit, now_ms)
-    for last in tx.stock_movements.list_latest(edit.sku, 1):
-        number = last.number + 1
-        counted_at_ms = counted_at_ms or last.counted_at_ms
-        is_same_source = last.reason == cause.reason == StockReason.IMPORT and last.author == cause.author
-        if is_same_source and last.number >= MAX_UNMERGED and edit.sku != _MANY_PRODUCTS:
-            number = last.number
-            before_milli = last.before_milli
-    row = StockMovementRow(
-        edit.sku,
-        number,
-        now_ms,
-        before_milli,
-        edit.after_milli,
-        cause.reason,
-        cause.author,
-        cause.note,
-        cause.reference,
-        edit.deficit_milli or 0,
-        counted_at_ms,
-        edit.delta_milli,
-        min(edit.counted_at_ms or 0, now_ms),
+    latest = tx.stock_movements.list_latest(edit.sku, 1)
+    last = latest[0] if latest else StockMovementRow(edit.sku, 0, 0, None, None, StockReason.BALANCE)
+    is_same_source = last.reason == cause.reason == StockReason.IMPORT and last.author == cause.author
+    is_merged = is_same_source and last.number >= MAX_UNMERGED and edit.sku != _MANY_PRODUCTS
+    deficit_milli = edit.deficit_milli
+    if deficit_milli is None:
+        deficit_milli = last.deficit_milli if edit.before_milli == edit.after_milli == 0 else 0
+    row = replace(
+        last,
+        number=last.number if is_merged else last.number + 1,
+        at_ms=now_ms,
+        before_milli=last.before_milli if is_merged else edit.before_milli,
+        after_milli=edit.after_milli,
+        reason=cause.reason,
+        author=cause.author,
+        note=cause.note,
+        reference=cause.reference,
+        deficit_milli=deficit_milli,
+        delta_milli=edit.delta_milli,
+        occurred_at_ms=min(edit.counted_at_ms or 0, now_ms),
+        committed_milli=edit.committed_milli,
     )
-    tx.stock_movements.save(row)
-    if number % PRUNE_INTERVAL == 0:
-        tx.stock_movements.delete_until(edit.sku, number - MAX_MOVEMENTS)
-
-
-def list_changes_since(tx: Transaction, sku: str, at_ms: int) -> list[StockMovementRow]:
-    """Return the sales, receipts and other relative changes that happened after a time, in order of arrival."""
-    rows = tx.stock_movements.list_since(sku, at_ms)
-    return [row for row in rows if row.delta_milli and (row.occurred_at_ms or row.at_ms) > at_ms]
+    tx.stock_movements.save(_with_count(row, edit, now_ms) if _is_count(edit) else row)
+    if row.number % PRUNE_INTERVAL == 0:
+        tx.stock_movements.delete_until(edit.sku, row.number - MAX_MOVEMENTS)
 
 
 def list_movements(tx: Transaction, context: NodeContext, sku: str) -> list[StockMovementRow]:
@@ -205,9 +235,16 @@ def list_movements(tx: Transaction, context: NodeContext, sku: str) -> list[Stoc
     for row in (*tx.stock_movements.list_since(sku, 0), present):
         if row.before_milli != previous.after_milli:
             movements.append(_explain_gap(previous, row, imports))
-        movements.append(row)
+        if not row.committed_milli and not _is_confirmation(row):
+            movements.append(row)
         previous = row
     return movements[:-1]
+
+
+def _is_confirmation(row: StockMovementRow) -> bool:
+    """Return whether a row only marks where a dated count arrived."""
+    is_dated_count = row.reason in ABSOLUTE_REASONS and bool(row.occurred_at_ms)
+    return is_dated_count and row.before_milli == row.after_milli != 0 and not row.note
 
 
 def _explain_gap(

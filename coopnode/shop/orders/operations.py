@@ -49,6 +49,7 @@ from coopnode.shop.orders import (
     buyer_automation,
     handlers,
     hooks,
+    late_movements,
     offers,
     reservations,
     seller_automation,
@@ -489,6 +490,7 @@ def send_order_event(
     if kind is OrderEventKind.SHIPMENT and "shipment" not in fields:
         _check_unshipped(order, dict(fields.get("lines", ())))
     _check_payment_id(order, fields)
+    shipped_ms = fields.get("shipped_ms")
     fields = _resolve_dates(mailbox.context, order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS:
         fields = _route_collected_money(mailbox, order, kind, fields)
@@ -515,7 +517,8 @@ def send_order_event(
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, order, body)
             private = _detach_text(body) if detach_text else None
-            message = sending.send_event(mailbox, order, side, body, private)
+            with late_movements.track_shipment(mailbox.tx, mailbox.context, order, shipped_ms):
+                message = sending.send_event(mailbox, order, side, body, private)
             if side is OrderSide.SELLER:
                 reservations.reduce_deficits(mailbox.tx, mailbox.context, thread_id, order, body)
     except ProtocolError as error:
@@ -670,6 +673,12 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
 
     The protocol itself tolerates unknown fields.
     """
+    if side is OrderSide.SELLER and kind is OrderEventKind.CANCEL and order.status is OrderStatus.SHIPPED:
+        raise InvalidInputError(
+            "These goods are packed or have left, so they cannot be canceled. Record a return instead, even if they "
+            "were never collected.",
+            code=RejectionReason.INVALID_TRANSITION.value,
+        )
     with sending.checking_event():
         transitions.get_next_status(side, kind, order.status)
     required, optional = events.EVENT_SCHEMAS[kind]

@@ -327,13 +327,18 @@ def sum_unpacked_milli(tx: Transaction, skus: Sequence[str], at_ms: int | None =
         if at_ms is not None:
             times_ms = tx.messages.get_times_ms(thread_id)
             thread = thread.without({message_id for message_id, time_ms in times_ms.items() if time_ms > at_ms})
-        order = reduce_thread(thread)
-        if order is None or is_group_buy_share(order):
-            continue
-        if order.status is OrderStatus.ACCEPTED and not find_ready_notice(order):
-            packed = (line.quoted | {"quantity": encode_decimal(line.fulfilled)} for line in order.lines)
-            unpacked += _get_committed_quantities(order) - Counter(_sum_quantities_milli(packed))
+        unpacked += get_unpacked_milli(reduce_thread(thread))
     return unpacked
+
+
+def get_unpacked_milli(order: OrderState | None) -> Counter[str]:
+    """Return, by SKU, what a sale has taken from the stock but not yet from the shelf."""
+    if order is None or order.status is not OrderStatus.ACCEPTED or is_group_buy_share(order):
+        return Counter()
+    if find_ready_notice(order):  # Its goods are set aside.
+        return Counter()
+    packed = (line.quoted | {"quantity": encode_decimal(line.fulfilled)} for line in order.lines)
+    return _get_committed_quantities(order) - Counter(_sum_quantities_milli(packed))
 
 
 def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:

@@ -75,10 +75,12 @@ async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:
             assert (response.status, response.json()["type"].rpartition(":")[2]) == (status, code), second
         assert await get_quantities(shop) == {"flour": 50, "salt": 50, "tea": None}
         changes = [{"sku": "flour", "delta": -0.35}, {"sku": "salt", "delta": -51}, {"sku": "flour", "delta": "-1"}]
+        changes.append({"sku": "tea", "delta": -1})
         result = await shop.json("POST /stock", {"changes": changes, "stop_at_zero": True})
     assert result["levels"] == [
         {"sku": "flour", "quantity": "48.65", "available": True, "committed": 0, "previous_quantity": 50},
         {"sku": "salt", "quantity": 0, "available": False, "committed": 0, "previous_quantity": 50},
+        {"sku": "tea", "quantity": None, "available": None, "committed": 0, "previous_quantity": None},
     ]
 
 
@@ -98,7 +100,8 @@ async def test_latest_count_wins_in_any_order_of_arrival(market: OrderEnvironmen
             ({"delta": -1}, 29),
             (count(70, 4), 29),
             ({"quantity": 12}, 12),
-            (count(70, 9), 12),
+            ({"delta": -1, "counted_at_ms": start_ms + 60_000 * 8}, 11),  # The undated total was sent first.
+            (count(70, 9), 70),
             (count(15, 600), 15),  # from a fast clock
             (count(16, 11), 16),
         ):
@@ -127,8 +130,7 @@ async def test_replayed_changes_count_once(market: OrderEnvironment) -> None:
                 level = await shop.json("PUT /stock/flour", body)
             assert level["quantity"] == expected, (delta, minute, total)
         await shop.json("PUT /stock/flour", {"delta": 50})
-        assert (await shop.call("PUT /stock/flour", count)).status == 400, "it may or may not include the 50"
-        assert (await get_quantities(shop))["flour"] == 130
+        assert (await shop.json("PUT /stock/flour", count))["quantity"] == 130, "a retry does not include the 50"
 
 
 async def test_goods_of_open_orders_are_not_sold_again(market: OrderEnvironment) -> None:

@@ -22,6 +22,9 @@ CREATE TABLE stock_movements (
     counted_at_ms INTEGER NOT NULL,
     delta_milli INTEGER NOT NULL,
     occurred_at_ms INTEGER NOT NULL,
+    committed_milli INTEGER NOT NULL,
+    is_shelf_count INTEGER NOT NULL,
+    undated_count_by TEXT NOT NULL,
     PRIMARY KEY (sku, number)
 ) STRICT, WITHOUT ROWID;
 """
@@ -50,6 +53,12 @@ class StockMovementRow(Struct, frozen=True):
     """The whole of a relative change, of which the quantity shows only the part above zero."""
     occurred_at_ms: int = 0
     """When a relative change happened, or 0 if only its arrival, `at_ms`, is known."""
+    committed_milli: int = 0
+    """By how much the goods that are sold but still on the shelf rose. Only for requests that may be late."""
+    is_shelf_count: bool = False
+    """Whether the latest count included such goods. Passed on like `counted_at_ms`."""
+    undated_count_by: str = ""
+    """The author of the latest count, if `counted_at_ms` is only its arrival. Passed on too."""
 
     @property
     def change_milli(self) -> int:
@@ -71,6 +80,11 @@ class StockMovementTable(Table):
     def list_since(self, sku: str, at_ms: int) -> list[StockMovementRow]:
         """Return a product's movements after a time, oldest first."""
         return self._select(StockMovementRow, "WHERE sku = ? AND at_ms > ? ORDER BY number", (sku, at_ms))
+
+    def set_occurred_at(self, sku: str, after_number: int, at_ms: int) -> None:
+        """Date a product's movements after this one."""
+        sql = "UPDATE stock_movements SET occurred_at_ms = ? WHERE sku = ? AND number > ?"
+        self._execute(sql, (at_ms, sku, after_number))
 
     def find(self, sku: str, reference: bytes) -> StockMovementRow | None:
         """Return a product's first movement with this reference, or None."""

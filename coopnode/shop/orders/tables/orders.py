@@ -78,7 +78,7 @@ class OrderRow(Struct, frozen=True):
     """What this side has to do next; empty if nothing."""
     created_at_ms: int
     updated_at_ms: int
-    """When the latest message was sent or received."""
+    """When the latest message was sent or received or, for a sale, recovered."""
     cart_id: bytes | None = None
     """Shared by the orders of one checkout or one group buy; otherwise None."""
     customer: str = ""
@@ -481,6 +481,14 @@ class OrderTable(FeatureTable):
         """Return the IDs of the sales that have changed since a time."""
         sql = "SELECT thread FROM orders WHERE side = 'seller' AND updated_at_ms >= ?"
         return self._list(bytes, sql, (since_ms,))
+
+    def list_sales_with_messages_after(self, seq: int) -> list[bytes]:
+        """Return the IDs of the sales that have a message with a higher local sequence number."""
+        sql = (
+            "SELECT thread FROM messages WHERE id > ?"
+            " AND EXISTS (SELECT 1 FROM orders WHERE orders.thread = messages.thread AND side = 'seller') ORDER BY id"
+        )
+        return list(dict.fromkeys(self._list(bytes, sql, (seq,))))
 
     def list_waiting_skus(self) -> list[str]:
         """Return the products of the accepted sales that have not been sent or picked up in full."""

@@ -31,7 +31,7 @@ def find_recounts(
     is_in_doubt = False
     for sku in skus:
         rows = tx.stock_movements.list_since(sku, shown_at_ms)
-        moves = [row for row in rows if row.reason not in stock_ledger.ABSOLUTE_REASONS]
+        moves = [row for row in rows if row.reason not in stock_ledger.ABSOLUTE_REASONS and not row.committed_milli]
         has_shelf_changed = not all(_is_unpacked_sale(tx, row) for row in moves)
         if shown_unpacked and unpacked is not None:
             has_shelf_changed |= unpacked[sku] != shown_unpacked[sku] - sum(row.change_milli for row in moves)

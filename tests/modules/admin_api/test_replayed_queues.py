@@ -1,0 +1,118 @@
+"""A queue of movements and counts that is replayed late gives the same stock as one that is sent live."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from random import Random
+from typing import Any
+
+import pytest
+
+from coopnode.common.i18n import to_date
+from coopnode.common.inputs import parse_date_ms
+from tests.modules.admin_api.api_shop import ApiShop, serve_shop
+from tests.support.order_environment import OrderEnvironment
+
+pytestmark = pytest.mark.quick
+
+MOVEMENTS = ("shipment", "return", "loss", "cancel", "counter sale", "order", "receipt", "waste")
+COUNTS = ("count", "total")
+MINUTE_MS = 60_000
+
+
+@dataclass
+class Step:
+    kind: str
+    quantity: int
+    is_dated: bool = True
+
+
+def build_request(step: Step, sku: str, orders: dict[str, str], at_ms: int) -> tuple[str, dict[str, Any]]:
+    lines = {"lines": [{"line": 0, "quantity": step.quantity}]}
+    sale = {"items": [{"sku": sku, "quantity": step.quantity}], "customer": {"name": "Ada"}}
+    stock = f"PUT /stock/{sku}", "counted_at_ms"
+    requests: dict[str, tuple[str, str, dict[str, Any]]] = {
+        "shipment": (f"POST /orders/{orders['open']}/shipments", "shipped_ms", lines),
+        "return": (f"POST /orders/{orders['handed over']}/returns", "occurred_at_ms", lines),
+        "loss": (f"POST /orders/{orders['open']}/cancel", "occurred_at_ms", lines | {"restock": False}),
+        "cancel": (f"POST /orders/{orders['open']}/cancel", "occurred_at_ms", lines),
+        "counter sale": ("POST /orders", "occurred_at_ms", sale | {"is_handed_over": True}),
+        "order": ("POST /orders", "occurred_at_ms", sale),
+        "receipt": (*stock, {"delta": step.quantity}),
+        "waste": (*stock, {"delta": -step.quantity}),
+        "count": (*stock, {"quantity": step.quantity, "reason": "count"}),
+        "total": (*stock, {"quantity": step.quantity}),
+    }
+    route, time_field, body = requests[step.kind]
+    return route, body | ({time_field: at_ms} if step.is_dated else {})
+
+
+async def send_queue(
+    market: OrderEnvironment, shop: ApiShop, sku: str, queue: list[Step], arrivals: list[int] | None
+) -> tuple[int, int]:
+    """Return `quantity` and `committed` after a queue, for a shelf of 80 with 20 sold. No *arrivals* means live."""
+    await shop.json(f"PUT /products/{sku}", {"title": sku, "price_minor": 100, "currency": "EUR", "tax_bp": 700})
+    await shop.json(f"PUT /stock/{sku}", {"quantity": 100})
+    sale = {"items": [{"sku": sku, "quantity": 20}], "customer": {"name": "Ada"}}
+    orders = {
+        "open": (await shop.json("POST /orders", sale))["id"],
+        "handed over": (await shop.json("POST /orders", sale | {"is_handed_over": True}))["id"],
+    }
+    start_ms = market.net["anna"].context.env.now_ms()
+    market.net.clock.tick(minutes=len(queue) + 1 if arrivals else 0)
+    for index in arrivals or range(len(queue)):
+        market.net.clock.tick(minutes=1)
+        step = queue[index] if arrivals else Step(queue[index].kind, queue[index].quantity, is_dated=False)
+        await shop.json(*build_request(step, sku, orders, start_ms + MINUTE_MS * (index + 1)))
+    level = await shop.json(f"GET /stock/{sku}")
+    return level["quantity"], level["committed"]
+
+
+@pytest.mark.parametrize("seed", range(2))
+async def test_any_queue_gives_the_same_stock_late_as_live(market: OrderEnvironment, seed: int) -> None:
+    """Dated steps may arrive in any order. A queue with undated ones is replayed in order."""
+    random = Random(seed)
+    async with serve_shop(market) as shop:
+        for number in range(3):
+            kinds = [*random.sample(MOVEMENTS, 5), *random.choices(COUNTS, k=2)]
+            random.shuffle(kinds)
+            queue = [Step(kind, random.randint(50, 90) if kind in COUNTS else random.randint(1, 5)) for kind in kinds]
+            live = await send_queue(market, shop, f"live{number}", queue, None)
+            arrivals = random.sample(range(len(queue)), len(queue))
+            assert await send_queue(market, shop, f"any{number}", queue, arrivals) == live, (queue, arrivals)
+            for step in queue:
+                step.is_dated = random.random() < 0.5
+            assert await send_queue(market, shop, f"some{number}", queue, sorted(arrivals)) == live, queue
+
+
+async def test_count_includes_earlier_movements_even_on_an_empty_shelf(market: OrderEnvironment) -> None:
+    cases = (
+        ([Step("shipment", 3), Step("count", 77)], (60, 17)),
+        ([Step("return", 3), Step("count", 83)], (63, 20)),
+        ([Step("shipment", 20), Step("counter sale", 60), Step("count", 0)], (0, 0)),
+        ([Step("loss", 20), Step("count", 2)], (2, 0)),
+        ([Step("waste", 1), Step("count", 15), Step("receipt", 10)], (5, 20)),
+    )
+    async with serve_shop(market) as shop:
+        for number, (queue, expected) in enumerate(cases):
+            arrivals = list(range(len(queue)))
+            assert await send_queue(market, shop, f"forward{number}", queue, arrivals) == expected, queue
+            assert await send_queue(market, shop, f"reverse{number}", queue, arrivals[::-1]) == expected, queue
+
+
+async def test_count_does_not_include_what_others_did_after_it(market: OrderEnvironment) -> None:
+    order = market.buy(("flour", 4))
+    market.send_event("anna", order, "accept")
+    context = market.net["anna"].context
+    yesterday = parse_date_ms(str(to_date(context.env.now_ms(), context.config.zone)))
+    market.net.clock.tick(minutes=24 * 60)
+    count = {"quantity": 49, "reason": "count", "counted_at_ms": context.env.now_ms()}
+    market.net.clock.tick(minutes=1)
+    async with serve_shop(market) as shop:
+        till = await shop.add_token("till", role="owner")
+        await shop.json(f"POST /orders/{order}/shipments", {"lines": [{"line": 0, "quantity": 2}]}, token=till)
+        await shop.json("PUT /stock/flour", {"delta": -5}, token=till)
+        assert (await shop.json("PUT /stock/flour", count))["quantity"] == 40
+        # Staff enter a parcel that had left before the count.
+        market.send_event("anna", order, "shipment", lines=[[0, 1]], shipped_ms=yesterday)
+        assert (await shop.json("GET /stock/flour"))["quantity"] == 41
