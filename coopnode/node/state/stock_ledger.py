@@ -5,8 +5,9 @@ so whatever has no row shows as a gap, which `list_movements` reports as a movem
 ledger, a merge after a restore, pruned history, and an import too large to itemize.
 
 Counts and movements may arrive late. A count includes all that happened before it, and nothing else. Something without
-a time happened on arrival, except that a program which replays a queue sends it in order: what it has sent without a
-time happened before what it sends next. Such a program is called the *sender* here.
+a time happened on arrival, unless it is from the program that now sends something late, which is called the *sender*
+here. That may be replaying a queue: its undated count precedes what it sends next, and its undated movement cannot be
+placed before or after a count.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from coopnode.common.authors import get_author
+from coopnode.common.errors import InvalidInputError
 from coopnode.node.state import catalog_history, own_records
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
@@ -116,17 +118,23 @@ def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_
     """Return what to add to a count that was taken at this time, in thousandths.
 
     For a count of the shelf, the caller subtracts the committed goods as they were known at that time.
+
+    Raises:
+        InvalidInputError: The result depends on a movement that the sender has sent since then without a time.
     """
     total_milli = 0
     for row in tx.stock_movements.list_since(sku, at_ms):
-        if row.occurred_at_ms:
-            is_included = row.occurred_at_ms <= at_ms
-        else:  # A count that is sent again still precedes what followed it the first time.
-            is_included = bool(sender) and row.author == sender and row.counted_at_ms != at_ms
-        if not is_included:
-            total_milli += row.delta_milli
-        elif is_shelf_count:
-            total_milli -= row.committed_milli
+        if_earlier_milli = -row.committed_milli if is_shelf_count else 0
+        # A count that is sent again still precedes what followed it the first time.
+        is_doubtful = not row.occurred_at_ms and row.author == sender != "" and row.counted_at_ms != at_ms
+        if is_doubtful and if_earlier_milli != row.delta_milli:
+            raise InvalidInputError(
+                "After this count of '{sku}' was taken, you sent a change without a time, which it may or may not "
+                "include. Send changes with their time too, and now a new count.",
+                sku=sku,
+                code="undated_change",
+            )
+        total_milli += if_earlier_milli if 0 < row.occurred_at_ms <= at_ms else row.delta_milli
     return total_milli
 
 

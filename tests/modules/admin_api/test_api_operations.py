@@ -101,7 +101,6 @@ async def test_latest_count_wins_in_any_order_of_arrival(market: OrderEnvironmen
             (count(70, 4), 29),
             ({"quantity": 12}, 12),
             ({"delta": -1, "counted_at_ms": start_ms + 60_000 * 8}, 11),  # The undated total was sent first.
-            (count(70, 9), 70),
             (count(15, 600), 15),  # from a fast clock
             (count(16, 11), 16),
         ):

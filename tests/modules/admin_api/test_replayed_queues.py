@@ -49,8 +49,11 @@ def build_request(step: Step, sku: str, orders: dict[str, str], at_ms: int) -> t
 
 async def send_queue(
     market: OrderEnvironment, shop: ApiShop, sku: str, queue: list[Step], arrivals: list[int] | None
-) -> tuple[int, int]:
-    """Return `quantity` and `committed` after a queue, for a shelf of 80 with 20 sold. No *arrivals* means live."""
+) -> tuple[int, int] | None:
+    """Return `quantity` and `committed` after a queue, for a shelf of 80 with 20 sold. No *arrivals* means live.
+
+    Returns None if a count is refused as ambiguous.
+    """
     await shop.json(f"PUT /products/{sku}", {"title": sku, "price_minor": 100, "currency": "EUR", "tax_bp": 700})
     await shop.json(f"PUT /stock/{sku}", {"quantity": 100})
     sale = {"items": [{"sku": sku, "quantity": 20}], "customer": {"name": "Ada"}}
@@ -63,14 +66,17 @@ async def send_queue(
     for index in arrivals or range(len(queue)):
         market.net.clock.tick(minutes=1)
         step = queue[index] if arrivals else Step(queue[index].kind, queue[index].quantity, is_dated=False)
-        await shop.json(*build_request(step, sku, orders, start_ms + MINUTE_MS * (index + 1)))
+        response = await shop.call(*build_request(step, sku, orders, start_ms + MINUTE_MS * (index + 1)))
+        if response.status != 200:
+            assert response.json()["type"].endswith("undated_change"), response.text
+            return None
     level = await shop.json(f"GET /stock/{sku}")
     return level["quantity"], level["committed"]
 
 
 @pytest.mark.parametrize("seed", range(2))
 async def test_any_queue_gives_the_same_stock_late_as_live(market: OrderEnvironment, seed: int) -> None:
-    """Dated steps may arrive in any order. A queue with undated ones is replayed in order."""
+    """Dated steps may arrive in any order. A queue with undated ones is replayed in order, or refused."""
     random = Random(seed)
     async with serve_shop(market) as shop:
         for number in range(3):
@@ -78,11 +84,12 @@ async def test_any_queue_gives_the_same_stock_late_as_live(market: OrderEnvironm
             random.shuffle(kinds)
             queue = [Step(kind, random.randint(50, 90) if kind in COUNTS else random.randint(1, 5)) for kind in kinds]
             live = await send_queue(market, shop, f"live{number}", queue, None)
+            assert live is not None
             arrivals = random.sample(range(len(queue)), len(queue))
             assert await send_queue(market, shop, f"any{number}", queue, arrivals) == live, (queue, arrivals)
             for step in queue:
                 step.is_dated = random.random() < 0.5
-            assert await send_queue(market, shop, f"some{number}", queue, sorted(arrivals)) == live, queue
+            assert await send_queue(market, shop, f"some{number}", queue, sorted(arrivals)) in (live, None), queue
 
 
 async def test_count_includes_earlier_movements_even_on_an_empty_shelf(market: OrderEnvironment) -> None:
@@ -98,6 +105,14 @@ async def test_count_includes_earlier_movements_even_on_an_empty_shelf(market: O
             arrivals = list(range(len(queue)))
             assert await send_queue(market, shop, f"forward{number}", queue, arrivals) == expected, queue
             assert await send_queue(market, shop, f"reverse{number}", queue, arrivals[::-1]) == expected, queue
+
+
+async def test_late_count_is_refused_after_an_undated_movement(market: OrderEnvironment) -> None:
+    """A live till's sale would follow the count, and a replayed one precede it."""
+    async with serve_shop(market) as shop:
+        for number, kind in enumerate(("counter sale", "return", "shipment", "waste")):
+            queue = [Step(kind, 2, is_dated=False), Step("count", 78)]
+            assert await send_queue(market, shop, f"undated{number}", queue, [0, 1]) is None, kind
 
 
 async def test_count_does_not_include_what_others_did_after_it(market: OrderEnvironment) -> None:
