@@ -22,7 +22,7 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.payments import has_payment
 from coopnode.shop.orders import hooks
-from coopnode.shop.orders.amendments.repricing import is_repricing_declined, reprice_after_cancellation
+from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.payments import joint, recording, status
 from coopnode.shop.payments.references import derive_payment_reference
 
@@ -85,8 +85,8 @@ def require_funds(tx: Transaction, context: NodeContext, order: OrderState) -> b
 def take_over_sale(tx: Transaction, local: hooks.LocalOrder) -> bool:
     """Repeat the next receipt as a payment, from which invoices, emails and books follow, or refund a surplus."""
     order = local.order
-    # Prices come first: once the seller has sent anything, a cancellation or refusal counts as answered.
-    if not order.receipt_minor or is_repricing_declined(order) or reprice_after_cancellation(local.mailbox, order):
+    # Prices come first: they decide how much is left to refund.
+    if not order.receipt_minor or repricing.build_next_event(local.mailbox, order):
         return False
     for event, amount_minor, _billed_ms in iter_debt_changes(order):
         payment_id = status.get_receipt_id(event)

@@ -47,7 +47,14 @@ from coopnode.shop.orders import addresses, loading, sending
 from coopnode.shop.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
 from coopnode.shop.payments.methods import find_transfer_account, find_withheld_offer, is_suspect_account
 from coopnode.shop.payments.recording import load_sale
-from coopnode.shop.payments.status import get_method_kind, is_awaiting_handover, is_counter_sale, is_invoiced_monthly
+from coopnode.shop.payments.status import (
+    get_method_kind,
+    has_unconfirmed_pickup,
+    is_awaiting_handover,
+    is_counter_sale,
+    is_invoiced_monthly,
+    is_paid_in_person,
+)
 
 DEFAULT_PREFIX = "INV-"
 _PRIVATE_OVERHEAD_BYTES = 100
@@ -288,7 +295,8 @@ def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind,
         return OrderEventKind.CREDIT_NOTE, {}
     if (fields := get_uninvoiced_fields(order)) is None:
         return None
-    if is_awaiting_handover(order) and order.balance_due_minor > 0:  # It would ask for a transfer.
+    is_uncollected = is_awaiting_handover(order) or (is_paid_in_person(order) and has_unconfirmed_pickup(order))
+    if is_uncollected and order.balance_due_minor > 0:  # It would ask for a transfer.
         return None
     if not is_invoiced_monthly(order):
         return OrderEventKind.INVOICE, fields

@@ -47,6 +47,8 @@ CHECKING_DAY = Message(
 CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer applies. This price is without it.").id
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 REPRICING_DECLINED = Message("You declined the new total, so the rest of this order is canceled too.").id
+REPRICING_UPHELD = Message("The old prices no longer apply. Approve the new total, or ask the shop to cancel.").id
+REPRICING_DROPPED = Message("The recalculated prices no longer apply.").id
 CANCELLATION_CROSSED = Message(
     "The shop changed or shipped this order before your cancellation arrived. This comes closest to your request."
 ).id
@@ -81,13 +83,14 @@ ERASURE_REQUEST = Message("Please delete my name and address as soon as the law 
 """Not one of `AUTOMATIC_MESSAGES`: the buyer sends it, so no node generates it again after a restore."""
 WEIGHED_AS_ORDERED = Message("The final weight is as ordered.").id
 """Likewise: a person sends it."""
+REPRICING_MESSAGES = (REPRICED, REPRICING_UPHELD)
 HOLD_MESSAGES = frozenset({NOT_RESERVED, CREDIT_HOLD, CHECKING_AREA, CHECKING_DAY, MISSING_TAX})
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_APPROVED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
-AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY}
+AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY, REPRICING_UPHELD, REPRICING_DROPPED}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 

@@ -89,6 +89,8 @@ def explain_status(order: CheckoutOrderView) -> str:
     undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
     if any(message.is_cut_off or message.attempts for message in undelivered):
         return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
+    if order.pending_amendment is not None and order.pending_amendment.declining_cancels:
+        return _("After your cancellation, the rest costs more. It is on hold until you approve the new total.")
     if order.pending_amendment is not None:
         return _("The seller has proposed a change. Please review it.")
     if order.is_combined_delivery and order.status in ("rejected", "canceled"):

@@ -142,6 +142,8 @@ def _set_timer(tx: Transaction, context: NodeContext, thread_id: bytes, order: O
     is_seller = get_party_member_id(order.seller) == context.member_id
     if is_seller and (deadline := expiry.get_expiry(tx, context, order)) is not None:
         deadlines_ms.append(deadline.at_ms)
+    if is_seller and (check_ms := expiry.get_membership_check_ms(tx, context, order)):
+        deadlines_ms.append(check_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
     if versions.may_lack_blocks(context.require_state(), context.member_id):
@@ -175,7 +177,7 @@ def get_display_status(order: OrderState) -> str:
             return "delivered"
         if ShipmentStatus.READY in statuses:
             return "packed" if get_carrier_id(order) else "ready"
-    return order.status.value
+    return expiry.get_shown_status(order).value
 
 
 def load_display_status(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> str:
@@ -222,6 +224,9 @@ def _get_next_seller_action(order: OrderState) -> str:
         if is_unpaid:
             return OrderEventKind.CONFIRM_PAYMENT
         return "" if find_ready_notice(order) else OrderEventKind.SHIPMENT.value
+    is_due_at_pickup = payment_status.is_paid_in_person(order) and order.balance_due_minor > 0
+    if is_due_at_pickup and not order.is_collected and payment_status.has_unconfirmed_pickup(order):
+        return OrderEventKind.CONFIRM_PAYMENT
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE
     return OrderEventKind.INVOICE if _is_unbilled(order) else ""

@@ -34,7 +34,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import quotes, reservations
+from coopnode.shop.orders import quotes, reservations, uncollected
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.shop.orders.sending import checking_event, checking_input
 from coopnode.shop.orders.tables.offers import OfferRow, OfferTable
@@ -241,7 +241,7 @@ def check_buyer_event(order: OrderState, body: Mapping[str, object]) -> None:
 def is_split_by_buyer(order: OrderState) -> bool:
     """Return whether the buyer has canceled part of an offer, and the seller has not amended or shipped it since."""
     has_cancellation = any(event.side is OrderSide.BUYER and event.kind in _CANCELING_EVENTS for event in order.history)
-    if "offer" not in (order.quote or {}) or order.status is not OrderStatus.ACCEPTED or not has_cancellation:
+    if "offer" not in (order.quote or {}) or not has_cancellation or not uncollected.has_goods_in_shop(order):
         return False
     is_split = False
     state = OrderState(order.buyer, order.seller)
@@ -249,7 +249,7 @@ def is_split_by_buyer(order: OrderState) -> bool:
         previous = state
         state = reducer.apply_message(state, event.message)
         if event.side is OrderSide.BUYER and event.kind in _CANCELING_EVENTS:
-            is_split |= _is_partly_canceled(previous, state)
+            is_split |= _is_partly_canceled(previous, state) or _keeps_ready_goods(previous, state)
         elif event.kind in (OrderEventKind.AMEND, OrderEventKind.SHIPMENT) and event.reason is None:
             is_split = False
     return is_split
@@ -258,6 +258,13 @@ def is_split_by_buyer(order: OrderState) -> bool:
 def _is_partly_canceled(before: OrderState, after: OrderState) -> bool:
     lines = zip(before.lines, after.lines, strict=True)
     return after.status is OrderStatus.ACCEPTED and any(new.canceled > old.canceled for old, new in lines)
+
+
+def _keeps_ready_goods(before: OrderState, after: OrderState) -> bool:
+    """Return whether an event has canceled goods, and left others that wait for pickup."""
+    ready = zip(after.lines, uncollected.list_quantities(after), strict=True)
+    is_reduced = any(new.canceled > old.canceled for old, new in zip(before.lines, after.lines, strict=True))
+    return is_reduced and any(quantity > line.returning for line, quantity in ready)
 
 
 def build_quote_fields(offer: SellerOffer) -> QuoteBody:

@@ -302,7 +302,7 @@ def mark_ready(mailbox: MessageBox, thread_id: bytes, fields: Mapping[str, Any])
     if is_group_buy_share(order) or selected.keys().isdisjoint(weights.list_unweighed_lines(order)):
         send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.SHIPMENT, fields)
         return
-    _check_new_shipment(mailbox, order, fields)
+    _check_shipment(mailbox, thread_id, order, fields)
     if selected != goods or get_carrier_id(order):  # A notice covers all goods, and does not reach a carrier.
         raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
     if weights.find_ready_notice(order):
@@ -479,8 +479,10 @@ def send_order_event(
     is_plain_invoice = kind is OrderEventKind.INVOICE and side is OrderSide.SELLER and not fields
     if is_plain_invoice and issuing.is_documented_at_counter(mailbox.tx, mailbox.context, order, billing):
         return  # Scripts for release 0.3 ask for the receipt.
-    if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and "shipment" not in fields:
-        _check_new_shipment(mailbox, order, fields)
+    if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER:
+        _check_shipment(mailbox, thread_id, order, fields)
+    if kind is OrderEventKind.COMPLETE and side is OrderSide.SELLER:
+        repricing.check_handover(mailbox, order)
     if "amendment" in fields:
         fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
     if kind is OrderEventKind.PLACE_ORDER:
@@ -543,7 +545,13 @@ def _follow_up(mailbox: MessageBox, thread_id: bytes, before: OrderState, messag
         recording.send_seller_event(mailbox, order, amendment)
 
 
-def _check_new_shipment(mailbox: MessageBox, order: OrderState, fields: Mapping[str, Any]) -> None:
+def _check_shipment(mailbox: MessageBox, thread_id: bytes, order: OrderState, fields: Mapping[str, Any]) -> None:
+    if not mailbox.can_auto_reply_in(thread_id) and repricing.build_next_event(mailbox, order):
+        seller_automation.require_recovered(mailbox, thread_id)
+    if shipment := next((row for row in order.shipments if row.number == fields.get("shipment")), None):
+        if shipment.status is events.ShipmentStatus.READY and fields.get("status") != shipment.status:
+            repricing.check_handover(mailbox, order)
+        return
     if order.pending_amendment is not None:
         raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
     if fields.get("status") == events.ShipmentStatus.READY:

@@ -45,6 +45,7 @@ from coopnode.shop.orders import (
     sending,
     tax_exemptions,
     treasury_reporting,
+    uncollected,
 )
 from coopnode.shop.orders.amendments import crossings, repricing
 from coopnode.shop.orders.amendments.drafts import can_mark_down
@@ -95,11 +96,11 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and has_use and not is_waiting and _review(mailbox, terms, thread_id, order):
         return
-    if reason := _find_lost_terms(order):
-        cancellation = {"event": OrderEventKind.CANCEL.value, "reason": reason}
-        sending.send_event(mailbox, order, OrderSide.SELLER, cancellation)
-        return
-    if body := crossings.answer_crossed_cancellation(order) or repricing.reprice_after_cancellation(mailbox, order):
+    if body := (
+        _end_split_offer(order)
+        or crossings.answer_crossed_cancellation(order)
+        or repricing.build_next_event(mailbox, order)
+    ):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return
     reservations.sync_order_stock(mailbox.tx, context, thread_id, order)
@@ -110,11 +111,10 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     details_email.queue_details(mailbox.tx, context, thread_id, order)
 
 
-def _find_lost_terms(order: OrderState) -> str:
-    """Return why the rest of an order that the buyer has partly canceled cannot be sold at its prices, or ""."""
-    if offers.is_split_by_buyer(order):  # Their node should have refused.
-        return automatic_texts.OFFER_SPLIT
-    return automatic_texts.REPRICING_DECLINED if repricing.is_repricing_declined(order) else ""
+def _end_split_offer(order: OrderState) -> EventBody | None:
+    """Return the next event that cancels the rest of an offer of which the buyer has canceled a part, if any."""
+    is_split = offers.is_split_by_buyer(order)
+    return uncollected.build_ending_event(order, automatic_texts.OFFER_SPLIT) if is_split else None
 
 
 def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
@@ -159,7 +159,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
     elif offers.is_negotiated(order) and offers.find_short_lines(mailbox.tx, context, thread_id, order):
         _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
-    elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
+    elif context.config.auto_accept_orders and not _needs_buyer_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
@@ -233,6 +233,11 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
     notifications.queue_expiry_notification(mailbox.tx, mailbox.context, thread_id)
     return True
+
+
+def _needs_buyer_check(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return whether a person must check the buyer. A former member's quote may have a member's prices and credit."""
+    return expiry.is_from_former_member(context, order) or _needs_vat_id_check(tx, context, order)
 
 
 def _needs_vat_id_check(tx: Transaction, context: NodeContext, order: OrderState) -> bool:

@@ -235,6 +235,8 @@ def _iter_warnings(
     if side is OrderSide.SELLER:
         if thread_id.hex() in fork_report.load_report(mailbox.tx).changed_twice:
             yield Message("Two copies of this shop changed this order: check its history before you refund or ship.")
+        if order.status is transitions.ORDERED and expiry.is_from_former_member(mailbox.context, order):
+            yield Message("This buyer is no longer a member. Check the prices and payment terms before you accept.")
         yield from offers.list_shortages(mailbox.tx, mailbox.context, thread_id, order)
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):

@@ -30,6 +30,7 @@ from coopnode.protocol.orders.events import (
     ShippingKind,
 )
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
+from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders.automatic_texts import MISSING_TAX, NOT_PAID, RUN_SHORT, TEST_PAYMENT
@@ -118,6 +119,25 @@ def is_awaiting_handover(order: OrderState) -> bool:
     if get_payment_kind(order) is PaymentKind.PICKUP:
         return not have_goods_left(order)
     return not any(row.status is ShipmentStatus.DELIVERED or row.received for row in order.shipments)
+
+
+def is_receipt_trusted(order: OrderState) -> bool:
+    """Return whether the seller knows who says that they have the goods. Anyone can say so as a guest."""
+    return not is_guest_party(order.buyer) or is_on_account(order) or is_entered_by_seller(order)
+
+
+def has_unconfirmed_pickup(order: OrderState) -> bool:
+    """Return whether a guest says that they have collected goods, but the seller has recorded no handover or money."""
+    if order.quote is None or order.placement is None or not any(line.received for line in order.lines):
+        return False
+    is_paid = order.paid_minor > order.refunded_minor or order.collected_minor
+    if is_receipt_trusted(order) or is_paid or order.status is OrderStatus.COMPLETED:
+        return False
+    return (
+        is_collected_in_person(order.quote, order.placement)
+        and all(row.status is ShipmentStatus.READY for row in order.shipments)
+        and any(line.fulfilled > line.returned for line in order.lines)
+    )
 
 
 def is_joint_payment(order: OrderState) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
@@ -14,18 +15,22 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import fork_report
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.ingest.statement_rules import ValidationContext
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.treasury.sales import derive_order_sales
 from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_consent import EmailSubscription
 from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders import notifications, seller_automation
-from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.buyer_automation import PriceLimit, place_order
 from coopnode.shop.orders.filters import explain_status
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
@@ -124,6 +129,38 @@ def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> Non
     assert (
         env.net["anna"].context.database.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
     )
+
+
+@pytest.mark.parametrize("fields", [{"shipment": 1}, {"lines": [[0, 1]]}])
+def test_guests_word_that_they_have_collected_stops_no_expiry(env: OrderEnvironment, fields: dict[str, object]) -> None:
+    env.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": "pickup"})
+    order = order_as_guest(env, 5, token="t")
+    act(env, order, "shipment", status="ready")
+    receipt = (order, OrderEventKind.RECEIVE, fields)
+    env.post.execute("bert", lambda tx, context: checkout.submit_buyer_event(tx, context, "t", *receipt))
+    assert env.list_orders("anna", needs_action=True)["orders"][0]["next_action"] == "confirm_payment"
+    pass_days(env, 10)
+    assert (view(env, order)["display_status"], get_available(env)) == ("expired", 10)
+    sales = derive_order_sales(b"", load(env, order), lambda _: 100, 2**53)
+    assert [sale.fee_minor for sale in sales] == [21, -21]
+
+
+def test_former_members_orders_wait_for_a_person_and_expire(env: OrderEnvironment) -> None:
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    accepted = env.buy(("ten", 2), price_limit=limit)
+    quoted = env.buy(("ten", 1), price_limit=None)
+    pass_days(env, 1 / 24)
+    with patch.object(LocalCoopView, "is_former_member", lambda _, member: member == env.net["bert"].member_id):
+        placement = (bytes.fromhex(quoted), load(env, quoted), 0)
+        env.post.execute("bert", lambda tx, context: place_order(MessageBox(tx, context), *placement, {}))
+        assert view(env, quoted)["status"] == "ordered"
+        assert "no longer a member" in str(view(env, quoted)["warnings"])
+        pass_days(env, 10)
+    assert [view(env, order)["display_status"] for order in (accepted, quoted)] == ["expired", "expired"]
+
+
+def load(env: OrderEnvironment, order: str) -> OrderState:
+    return env.net["anna"].context.database.read(load_order, bytes.fromhex(order))
 
 
 def test_new_price_that_a_guest_leaves_unanswered_is_a_task_and_expires(env: OrderEnvironment) -> None:

@@ -15,7 +15,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.messaging.messages import is_guest_party
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
@@ -26,12 +26,20 @@ from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts
 from coopnode.shop.orders.amendments.weights import find_ready_notice
-from coopnode.shop.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
+from coopnode.shop.payments.status import (
+    PREPAID_KINDS,
+    get_payment_kind,
+    has_unconfirmed_pickup,
+    is_entered_by_seller,
+    is_paid_in_person,
+    iter_events,
+)
 from coopnode.shop.shipping import schedules
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 AFTER_HOLIDAY_MS = 7 * DAY_MS
 """Time to collect goods and to record payments once a shop has reopened."""
+MEMBERSHIP_CHECK_MS = 7 * DAY_MS
 
 
 class OrderExpiry(Struct, frozen=True):
@@ -46,7 +54,7 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 
     A placed order on which anything was paid, or whose goods have left the shop, is left to the seller.
     """
-    expiry = _get_regular_expiry(tx, order)
+    expiry = _get_regular_expiry(tx, order, has_left=is_from_former_member(context, order))
     now_ms = context.env.now_ms()
     if expiry is None or expiry.at_ms > now_ms:
         return expiry
@@ -61,7 +69,23 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
     return OrderExpiry(at_ms, expiry.message)
 
 
-def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+def is_from_former_member(context: NodeContext, order: OrderState) -> bool:
+    """Return whether an order's buyer has left the co-op or was expelled."""
+    buyer = get_party_member_id(order.buyer)
+    is_other_member = not is_guest_party(order.buyer) and buyer != context.member_id
+    return is_other_member and context.require_coop().is_former_member(buyer)
+
+
+def get_membership_check_ms(tx: Transaction, context: NodeContext, order: OrderState) -> int | None:
+    """Return when to look again at a member's order that would expire if they left, or None."""
+    expiry = None if is_guest_party(order.buyer) else _get_regular_expiry(tx, order, has_left=True)
+    if expiry is None:
+        return None
+    now_ms = context.env.now_ms()
+    return expiry.at_ms if expiry.at_ms > now_ms else now_ms + MEMBERSHIP_CHECK_MS
+
+
+def _get_regular_expiry(tx: Transaction, order: OrderState, *, has_left: bool) -> OrderExpiry | None:
     if order.status is OrderStatus.QUOTED:
         return _get_approval_expiry(tx, order)
     if (
@@ -71,7 +95,8 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
         or order.collected_minor
     ):
         return None
-    is_guest = is_guest_party(order.buyer)
+    # A former member counts as a guest, unless they may have collected goods on credit while they were a member.
+    is_guest = is_guest_party(order.buyer) or (has_left and (not order.shipments or is_paid_in_person(order)))
     uncollected = limits.list_uncollected(order)
     if is_entered_by_seller(order) or group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
         return None
@@ -80,7 +105,8 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
         stored = tx.messages.get(placed.message_id)
         assert stored is not None, "the order was derived from stored messages"
         return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, automatic_texts.NOT_ACCEPTED)
-    if (order.status is not OrderStatus.ACCEPTED and not uncollected) or any(line.received for line in order.lines):
+    is_received = any(line.received for line in order.lines) and not has_unconfirmed_pickup(order)
+    if (order.status is not OrderStatus.ACCEPTED and not uncollected) or is_received:
         return None
     kind = get_payment_kind(order)
     *_, latest = iter_events(order, OrderEventKind.ACCEPT, OrderEventKind.SHIPMENT)
@@ -108,7 +134,7 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
 def awaits_repricing(order: OrderState) -> bool:
     """Return whether the buyer has yet to answer the higher prices that their own cancellation has caused."""
     pending = order.pending_amendment
-    return pending is not None and pending.body.get("reason") == automatic_texts.REPRICED
+    return pending is not None and pending.body.get("reason") in automatic_texts.REPRICING_MESSAGES
 
 
 def _get_approval_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
@@ -139,9 +165,13 @@ def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
 
 
 def get_shown_status(order: OrderState) -> OrderStatus:
-    """Return the status to show. Uncollected goods expire by a return, but the buyer never received them."""
-    has_expired = order.status is OrderStatus.RECEIVED and any(map(is_expiry_event, order.history))
-    return OrderStatus.CANCELED if has_expired else order.status
+    """Return the status to show. Uncollected goods are canceled by a return, but the buyer never had them."""
+    if order.status is not OrderStatus.RECEIVED:
+        return order.status
+    texts = (event.body.get("text") for event in iter_events(order, OrderEventKind.RECEIVE_RETURN))
+    is_ended = any(text in (automatic_texts.REPRICING_DECLINED, automatic_texts.OFFER_SPLIT) for text in texts)
+    is_empty = is_ended and all(line.returned == line.supplied for line in order.lines)
+    return OrderStatus.CANCELED if is_empty or any(map(is_expiry_event, order.history)) else order.status
 
 
 def is_expiry_event(event: OrderEvent) -> bool:

@@ -22,7 +22,12 @@ from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent,
 from coopnode.shop.orders import customer_accounts
 from coopnode.shop.orders.automatic_texts import NOT_RESERVED
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import get_payment_status, is_entered_by_seller, is_on_account
+from coopnode.shop.payments.status import (
+    get_payment_status,
+    has_unconfirmed_pickup,
+    is_entered_by_seller,
+    is_on_account,
+)
 
 LIMITS_KEY = "guest_limits"
 """A `meta` key."""
@@ -37,6 +42,8 @@ def load_limits(tx: Transaction) -> GuestLimits:
 
 def list_uncollected(order: OrderState) -> list[OrderShipment]:
     """Return the shipments that are waiting for pickup."""
+    if has_unconfirmed_pickup(order):
+        return list(order.shipments)
     if order.status not in (OrderStatus.ACCEPTED, OrderStatus.SHIPPED):
         return []
     return [item for item in order.shipments if item.status is ShipmentStatus.READY and not item.received]

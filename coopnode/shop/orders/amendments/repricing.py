@@ -6,11 +6,11 @@ changes the order. A price that the seller has merely edited since the order was
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from decimal import Decimal
-from itertools import takewhile, zip_longest
+from itertools import zip_longest
 from typing import cast
 
 from coopnode.common.errors import InvalidInputError
@@ -24,7 +24,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
 from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
-from coopnode.protocol.orders.models import OrderEvent, OrderState, get_price, sum_by_sku
+from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import (
     BP_SCALE,
     compute_line_amount,
@@ -36,27 +36,17 @@ from coopnode.protocol.orders.totals import (
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
-from coopnode.shop.orders import automatic_texts, offers, pricing
-from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders import automatic_texts, offers, pricing, uncollected
+from coopnode.shop.orders.amendments import drafts, removals
+from coopnode.shop.orders.amendments.removals import Quantities, RemovedGoods
+from coopnode.shop.orders.amendments.removals import get_quantities as get_quantities  # re-exported
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
 from coopnode.shop.payments.status import is_awaiting_payment
 from coopnode.shop.taxes.held_orders import require_tax
 
-Quantities = Mapping[str, Quantity]
-"""The quantity to supply, by SKU."""
-_CANCELING_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
-
-
-@dataclass(frozen=True, slots=True)
-class _RemovedGoods:
-    """Who has taken what out of an order."""
-
-    by_seller: Quantities
-    by_buyer: Quantities
-    """Since the latest amendment."""
-    has_new_cancellation: bool
-    """Whether the buyer has canceled unshipped goods since the seller's latest event."""
+MAX_PROPOSALS = 20
+"""Keeps a buyer from using up the seller's messages for an order. After so many, the new prices count as declined."""
 
 
 class _AmendmentTerms(SellerTerms):
@@ -85,11 +75,6 @@ class _AmendmentTerms(SellerTerms):
             replace(method, minimum_minor=0, max_weight_g=None, postcodes=())
             for method in super().list_shipping_methods()
         )
-
-
-def get_quantities(order: OrderState) -> dict[str, Quantity]:
-    """Return the quantity that has been or will be shipped, for each SKU in the order."""
-    return sum_by_sku((line.quoted["sku"], line.supplied) for line in order.lines if not is_deposit(line.quoted))
 
 
 def has_catalog_prices(order: OrderState) -> bool:
@@ -144,56 +129,101 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
 
 def _costs_more_to_ship(mailbox: MessageBox, order: OrderState, increases: Quantities) -> bool:
     """Return whether higher quantities would raise the shipping rate even if the seller had taken nothing out."""
-    counted = sum_by_sku([*get_quantities(order).items(), *_find_removed_goods(order).by_seller.items()])
+    counted = dict(removals.add(get_quantities(order), removals.find_removed_goods(order).by_seller))
     increased = counted | {sku: max(quantity, counted.get(sku, 0)) for sku, quantity in increases.items()}
     old, new = (_find_method(order, _quote(mailbox, order, quantities)) for quantities in (counted, increased))
     return old is not None and new is not None and new["fee_minor"] > old["fee_minor"]
 
 
-def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventBody | None:
-    """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer.
+def build_next_event(mailbox: MessageBox, order: OrderState) -> EventBody | None:
+    """Return what the seller must send so that the buyer keeps no price that goods they have removed had earned.
+
+    New prices stay proposed until the buyer accepts them or a person at the seller waives them. If the buyer declines,
+    what is still in the shop is canceled. Returns None if the order is in one of these states.
+    """
+    pending = order.pending_amendment
+    if not _may_be_repriced(order) or (pending and not removals.is_repricing(pending.body)):
+        return None
+    removed = removals.find_removed_goods(order)
+    proposal = _build_proposal(mailbox, order, removed)
+    if proposal is None:
+        if pending is None:
+            return None
+        return {
+            "event": OrderEventKind.REJECT_AMENDMENT.value,
+            "amendment": pending.message_id,
+            "text": automatic_texts.REPRICING_DROPPED,
+        }
+    if pending and pending.body["total_minor"] == proposal["total_minor"] and removed.proposed == removed.by_buyer:
+        return None
+    if not removed.is_declined and removed.proposal_count < MAX_PROPOSALS:
+        return proposal
+    if ending := uncollected.build_ending_event(order, automatic_texts.REPRICING_DECLINED):
+        return ending
+    if removed.is_declined and not uncollected.has_goods_in_shop(order):
+        return None
+    # Only a person knows whether these goods are still here, so the question stays open.
+    return proposal | {"reason": automatic_texts.REPRICING_UPHELD} if removed.is_declined else proposal
+
+
+def check_handover(mailbox: MessageBox, order: OrderState) -> None:
+    """Raise InvalidInputError if goods that are ready for pickup would leave at prices that are not settled."""
+    if not _may_be_repriced(order) or not any(uncollected.list_quantities(order)):
+        return
+    if not _keeps_goods(order):  # Nothing is proposed then, but the buyer could take the request back afterward.
+        raise InvalidInputError("The customer no longer wants these goods. Receive the return instead.")
+    if order.pending_amendment and _build_proposal(mailbox, order, removals.find_removed_goods(order)):
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+
+
+def _may_be_repriced(order: OrderState) -> bool:
+    has_removal = any(
+        event.side is OrderSide.BUYER and event.kind in removals.REMOVING_EVENTS for event in order.history
+    )
+    return has_removal and bool(order.number) and has_catalog_prices(order)
+
+
+def _keeps_goods(order: OrderState) -> bool:
+    return any(line.supplied > line.returning + line.returned for line in order.lines if not is_deposit(line.quoted))
+
+
+def _build_proposal(mailbox: MessageBox, order: OrderState, removed: RemovedGoods) -> EventBody | None:
+    """Return the amendment from what the remaining goods cost to what they should, or None if there is no difference.
 
     Goods that the seller has taken out still count toward quantity prices, free shipping and a code's minimum.
     """
-    keeps_goods = any(line.supplied > line.returning + line.returned for line in order.lines)
-    if not keeps_goods or not has_catalog_prices(order) or not _list_new_cancellations(order):
+    if not removed.unsettled or not _keeps_goods(order):
         return None
-    removed = _find_removed_goods(order)
-    if not removed.has_new_cancellation:
-        return None
-    counted = sum_by_sku([*get_quantities(order).items(), *removed.by_seller.items()])
-    before = sum_by_sku([*counted.items(), *removed.by_buyer.items()])
+    kept = removals.subtract(get_quantities(order), removed.refused)
+    counted = removals.add(kept, removed.by_seller)
+    before = removals.add(counted, removals.subtract(removed.by_buyer, removed.priced))
     draft = _reprice(mailbox, order, before, counted, can_raise=True)
     if removed.by_seller:  # Missing goods cost no freight.
-        draft = _reprice(mailbox, draft, counted, get_quantities(order), can_raise=False)
-    if code := _find_unearned_code(mailbox, draft, removed.by_seller):
+        draft = _reprice(mailbox, draft, counted, kept, can_raise=False)
+    if code := _find_unearned_code(mailbox, draft, counted):
         draft = drafts.remove_discounts(draft, code)
     with suppress(ProtocolError):  # the seller can still change the order by hand
+        refused = {  # These stay in the total until they are taken back, so they must not raise it.
+            number: get_price(line.quoted)
+            for number, line in enumerate(order.lines)
+            if line.supplied and line.quoted["sku"] not in kept and not is_deposit(line.quoted)
+        }
+        draft = drafts.set_prices(draft, refused)
+        if draft.total.total_minor == order.total.total_minor:
+            return None
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
             reducer.validate_event(order, OrderSide.SELLER, body)
         return body
     return None
 
 
-def is_repricing_declined(order: OrderState) -> bool:
-    """Return whether the buyer has refused the prices for the rest, and the seller has sent nothing since."""
-    latest = takewhile(lambda event: event.side is not OrderSide.SELLER, reversed(order.history))
-    declined_ids = {
-        event.body["amendment"]
-        for event in latest
-        if event.kind is OrderEventKind.REJECT_AMENDMENT and event.reason is None
-    }
-    return order.status is OrderStatus.ACCEPTED and any(
-        event.message.message_id in declined_ids and event.body.get("reason") == automatic_texts.REPRICED
-        for event in order.history
-    )
-
-
 def reprice_after_shortfall(mailbox: MessageBox, before: OrderState, order: OrderState) -> EventBody | None:
     """Return the amendment for goods that the seller has just canceled or not accepted, if the rest ships for less."""
     if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not order.total.shipping:
         return None
-    quantities = get_quantities(before) if before.number else _get_ordered_quantities(before)
+    if order.pending_amendment and removals.is_repricing(order.pending_amendment.body):  # It has the lower fee.
+        return None
+    quantities = get_quantities(before) if before.number else removals.get_ordered_quantities(before)
     if quantities == get_quantities(order):
         return None
     with suppress(ProtocolError):  # the seller can still change the order by hand
@@ -231,7 +261,7 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
         for number, line in enumerate(order.lines)
         if line.accepted < line.ordered and _is_within_tolerance(order, number, line.supplied)
     )
-    if code := _find_unearned_code(mailbox, order, underweight):
+    if code := _find_unearned_code(mailbox, order, removals.add(quantities, underweight)):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
@@ -256,16 +286,14 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     return messages
 
 
-def _find_unearned_code(mailbox: MessageBox, order: OrderState, missing: Quantities) -> str:
-    """Return the order's discount code if its goods and the *missing* ones are below its minimum, or else ""."""
+def _find_unearned_code(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> str:
+    """Return the order's discount code if these quantities of its goods are below its minimum, or else ""."""
     terms = codes.find_order_terms(mailbox.tx, order)
     if terms is None:
         return ""
     seller = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     goods = {line.quoted["sku"]: line.quoted for line in order.lines if not is_deposit(line.quoted)}
-    items = [(line.quoted, line.supplied) for line in order.lines]
-    items += [(goods[sku], quantity) for sku, quantity in missing.items()]
-    goods_minor = codes.sum_toward_minimum(seller, items)
+    goods_minor = codes.sum_toward_minimum(seller, [(goods[sku], quantity) for sku, quantity in quantities.items()])
     return terms.code if goods_minor < terms.minimum_minor else ""
 
 
@@ -372,42 +400,6 @@ def _restore_amount(terms: codes.CodeTerms, draft: OrderState) -> OrderState:
     return drafts.discount_goods(
         draft, max(0, due_minor - kept_minor), terms.code, *terms.skus, is_before_tax=is_before_tax
     )
-
-
-def _list_new_cancellations(order: OrderState) -> list[OrderEvent]:
-    """Return the buyer's cancellations and withdrawals since the seller's latest event."""
-    latest = takewhile(lambda event: event.side is not OrderSide.SELLER, reversed(order.history))
-    return [event for event in latest if event.kind in _CANCELING_EVENTS and event.reason is None]
-
-
-def _find_removed_goods(order: OrderState) -> _RemovedGoods:
-    by_seller: list[tuple[str, Quantity]] = []
-    by_buyer: list[tuple[str, Quantity]] = []
-    new_cancellations = _list_new_cancellations(order)
-    has_new_cancellation = False
-    state = OrderState(order.buyer, order.seller)
-    for event in order.history:
-        previous = state
-        state = reducer.apply_message(state, event.message)
-        if event.reason is not None or event.is_proposal:
-            continue
-        before = _get_ordered_quantities(previous) if event.kind is OrderEventKind.ACCEPT else get_quantities(previous)
-        rest = get_quantities(state)
-        changes = [(sku, quantity - rest.get(sku, 0)) for sku, quantity in before.items()]
-        if event.side is OrderSide.SELLER:
-            by_seller += changes
-        elif event.kind in _CANCELING_EVENTS:
-            by_buyer += changes
-            # A withdrawal from shipped goods is a return, and cancels nothing.
-            has_new_cancellation |= event in new_cancellations and before != rest
-        if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
-            by_buyer.clear()  # the prices already reflect these
-    missing = {sku: quantity for sku, quantity in sum_by_sku(by_seller).items() if quantity > 0}
-    return _RemovedGoods(missing, sum_by_sku(by_buyer), has_new_cancellation)
-
-
-def _get_ordered_quantities(order: OrderState) -> dict[str, Quantity]:
-    return sum_by_sku((line.quoted["sku"], line.ordered) for line in order.lines if not is_deposit(line.quoted))
 
 
 def _is_within_tolerance(order: OrderState, number: int, quantity: Quantity) -> bool:

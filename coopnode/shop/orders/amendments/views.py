@@ -11,8 +11,7 @@ from coopnode.protocol.orders import amendments
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.shop.orders import automatic_texts
+from coopnode.shop.orders import automatic_texts, uncollected
 from coopnode.shop.orders.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema
 
 
@@ -45,7 +44,7 @@ def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes =
         id=message_id.hex(),
         reason=automatic_texts.translate_text(reason),
         needs_consent=amendments.needs_consent(order, amended),
-        declining_cancels=reason == automatic_texts.REPRICED and order.status is OrderStatus.ACCEPTED,
+        declining_cancels=reason == automatic_texts.REPRICED and bool(uncollected.build_ending_event(order, reason)),
         lines=lines,
         discount=compare(*(sum(share.amount_minor for share in part.allowances) for part in (old_total, total))),
         shipping_fee=compare(*(sum(share.amount_minor for share in part.shipping) for part in (old_total, total))),

@@ -31,7 +31,13 @@ from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.joint import find_joint_payment
-from coopnode.shop.payments.status import CHECK, get_method_kind, is_awaiting_payment, is_paid_in_person
+from coopnode.shop.payments.status import (
+    CHECK,
+    get_method_kind,
+    has_unconfirmed_pickup,
+    is_awaiting_payment,
+    is_paid_in_person,
+)
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 DELIVERY_COLUMNS = (
@@ -113,6 +119,8 @@ def iter_orders(tx: Transaction, rows: Iterable[OrderRow]) -> Iterator[tuple[Ord
 
 def list_open_shipments(order: OrderState) -> list[OrderShipment]:
     """Return the shipments that are ready or on their way."""
+    if has_unconfirmed_pickup(order):
+        return list(order.shipments)
     return [
         shipment
         for shipment in order.shipments
