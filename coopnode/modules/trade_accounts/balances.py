@@ -9,11 +9,15 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from datetime import tzinfo
 from typing import Any
 
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import to_entered_ms
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable, TradeOrderRow
+from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable, TradeOrderRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -27,6 +31,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import issuing, signed_accounts
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.customer_accounts import find_order_terms
+from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
 
 PREPAID_ID_PREFIX = "credit:"
@@ -131,6 +136,39 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
         "method": payment_status.PREPAID_CREDIT,
         "payment_id": payment_id,
     }
+
+
+def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
+    """Pay a customer's orders, oldest first, as of the day of a top-up that may be entered weeks later.
+
+    Runs in a message handler, so the orders are indexed again only afterward.
+    """
+    if not mailbox.can_auto_reply:
+        return
+    table = mailbox.tx.table(TradeAccountTable)
+    left_minor = table.get_prepaid_minor(entry.customer_id)
+    for row in table.list_open_orders(entry.customer_id):
+        if left_minor <= 0:
+            return
+        if row.balance_minor < 0 or not mailbox.can_auto_reply_in(row.thread_id):
+            continue
+        with suppress(NodeError):  # It is paid when its own handler next runs.
+            order = recording.load_sale(mailbox.tx, mailbox.context, row.thread_id)
+            if body := build_prepaid_event(mailbox.tx, row.thread_id, order):
+                body["amount_minor"] = min(body["amount_minor"], left_minor)
+                paid_ms = max(entry.at_ms, _get_owed_since_ms(order, mailbox.context.config.zone))
+                body["paid_ms"] = min(paid_ms, mailbox.context.env.now_ms())
+                recording.send_seller_event(mailbox, order, body)
+                left_minor -= body["amount_minor"]
+
+
+def _get_owed_since_ms(order: OrderState, zone: tzinfo) -> int:
+    """Return the latest time at which an accepted order's balance may have risen."""
+    kinds = (OrderEventKind.ACCEPT, OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.REFUND)
+    events = [*payment_status.iter_events(order, *kinds)]
+    payments = payment_status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT)
+    events += [event for event in payments if event.body["amount_minor"] < 0]
+    return max(to_entered_ms(event.body.get("paid_ms", event.message.sent_at_ms), zone) for event in events)
 
 
 def report_order(mailbox: MessageBox, thread_id: bytes) -> None:

@@ -65,7 +65,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _apply_statement(mailbox.tx, message, account)
     elif is_seller:
         fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
-        _add_credit(mailbox.tx.table(TradeAccountTable), CreditEntryRow(thread_id, account.customer_id, *fields))
+        entry = CreditEntryRow(thread_id, account.customer_id, *fields)
+        _add_credit(mailbox.tx.table(TradeAccountTable), entry)
+        balances.pay_from_top_up(mailbox, entry)
         balances.review_account(mailbox, account)
 
 

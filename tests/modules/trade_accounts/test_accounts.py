@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import date, timedelta
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import to_date
 from coopnode.modules.trade_accounts import accounts, handlers
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
@@ -278,6 +280,23 @@ def test_exemption_does_not_cover_the_order_for_a_group_buy() -> None:
     assert [
         get_exemption_reason(account, request) for request in (RequestBody(), RequestBody(for_group_buy="oats"))
     ] == ["School", ""]
+
+
+def test_late_top_up_pays_orders_on_its_own_day_or_on_theirs(env: OrderEnvironment) -> None:
+    def get_day(time_ms: int) -> date:
+        return to_date(time_ms, env.net["anna"].context.config.zone)
+
+    set_terms(env, credit_limit="50")
+    first_day = get_day(env.net["anna"].context.env.now_ms())
+    orders = []
+    for _ in range(3):
+        orders.append(env.buy())
+        env.net.clock.tick(2 * 24 * 60)
+    day = first_day + timedelta(days=1)
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount="12", date=str(day))
+    payments = [row for order in orders for row in env.view_order("anna", order)["payment"]["transactions"]]
+    paid = [(row["amount"]["minor"], get_day(row["paid_ms"])) for row in payments]
+    assert paid == [(950, day), (250, day + timedelta(days=1))]
 
 
 def test_restored_seller_recovers_terms_credit_and_balance(env: OrderEnvironment) -> None:
