@@ -49,7 +49,7 @@ from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.joint import APPROVAL_DAYS
-from coopnode.shop.payments.schemas import OrderPaymentSchema
+from coopnode.shop.payments.schemas import JointPaymentSchema
 from coopnode.shop.shipping.order_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
 
@@ -249,7 +249,7 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
 
 
 def _has_reported_full_payment(order: OrderView) -> bool:
-    return order.total is not None and order.reported_paid.minor >= order.total.minor
+    return bool(order.total and order.reported_paid and order.reported_paid.minor >= order.total.minor)
 
 
 def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
@@ -386,7 +386,7 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
             lines += _describe_address(order.customer.shipping_address)
         if lines:
             yield EmailSection(_("Pickup") if is_pickup else _("Delivery"), lines)
-    if lines := list(_describe_payment(order, order.payment)):
+    if lines := list(_describe_payment(order)):
         yield EmailSection(_("Payment"), lines)
 
 
@@ -394,7 +394,7 @@ def _iter_joint_payment(order: OrderView) -> Iterator[EmailSection]:
     joint = order.joint_payment
     if joint is None or order.side == OrderSide.SELLER or not joint.balance_due.minor:
         return
-    lines = list(_describe_payment(order, joint.payment))
+    lines = list(_describe_payment(order, joint))
     if joint.balance_due.minor < 0:
         lines = [_("Refund due: {price}", price=format_money(-joint.balance_due.minor, joint.balance_due.currency))]
     if pending_minor := joint.pending_refund.minor:
@@ -403,7 +403,10 @@ def _iter_joint_payment(order: OrderView) -> Iterator[EmailSection]:
     yield EmailSection(_("One payment to {name}", name=joint.member_name), lines)
 
 
-def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator[str]:
+def _describe_payment(order: OrderView, joint: JointPaymentSchema | None = None) -> Iterator[str]:
+    """Describe an order's own payment, or the *joint* payment of its cart."""
+    payable = joint or order
+    payment = payable.payment
     method = payment.method
     if method is not None:
         is_settled = payment.status in ("paid", "refund_due", "refunded")
@@ -424,8 +427,8 @@ def _describe_payment(order: OrderView, payment: OrderPaymentSchema) -> Iterator
         return
     due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))
     yield f"{due}, {_('by {day}', day=i18n.format_date(payment.due_ms))}" if payment.due_ms else due
-    if order.reported_paid.minor > order.paid.minor:
-        yield _("You reported a payment of {price}.", price=format_money(order.reported_paid.minor, order.currency))
+    if (reported := payable.reported_paid) and payable.paid and reported.minor > payable.paid.minor:
+        yield _("You reported a payment of {price}.", price=format_money(reported.minor, reported.currency))
     if payment.url or payment.link_status:
         yield _("You can pay online on your order page.")
     elif payment_views.has_payee_details(payment):

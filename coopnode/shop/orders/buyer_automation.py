@@ -98,7 +98,7 @@ def request_quote(
     customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
     private = msgspec.to_builtins(customer)
     if note := clean_note(note):  # private, since it may hold a door code
-        private["text"] = note
+        private = {**private, "text": note}
     address = customer.shipping_address
     terms = SellerTerms(mailbox.tx, mailbox.context, seller)
     _require_open(mailbox, terms, request_fields)

@@ -173,6 +173,7 @@ def test_buyer_who_also_pays_the_seller_gets_it_back_from_the_collector(coop: Co
 def test_buyer_pays_while_a_seller_is_away(coop: CollectingCoop, is_revoked: bool) -> None:
     coop.env.net.offline.add("anna")
     cart = coop.check_out(anna=2, cara=1)
+    assert "Amount due: €35.70" in render_confirmation(coop, cart.token)
     coop.import_transfer(cart, 3_570)
     assert coop.get_balance(cart) == 0
     if is_revoked:
@@ -200,17 +201,20 @@ def test_money_for_an_order_that_is_never_placed_becomes_a_refund(
     assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
 
 
+def render_confirmation(coop: CollectingCoop, token: str) -> str:
+    def build(tx: Transaction, context: NodeContext) -> str:
+        rows = list_checkout_orders(tx, context, token)
+        return render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
+
+    context = coop.env.net["bert"].context
+    return " ".join(context.database.read(build, context).split())
+
+
 def test_email_about_a_changed_order_has_the_shortage_and_the_chosen_shipping(coop: CollectingCoop) -> None:
     coop.run("bert", SetShippingMethod, name="van", fee_minor=300, currency="EUR")
     coop.run("bert", SetStock, sku="PAN", quantity_milli=1_000)
     cart = coop.check_out("transfer", "van", anna=1, bert=2)
-
-    def build(tx: Transaction, context: NodeContext) -> str:
-        rows = list_checkout_orders(tx, context, cart.token)
-        return render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
-
-    context = coop.env.net["bert"].context
-    text = " ".join(context.database.read(build, context).split())
+    text = render_confirmation(coop, cart.token)
     for expected in ("needs your approval", "1 × Pan (instead of 2)", "Total: €14.90", "within 7 days"):
         assert expected in text
 
