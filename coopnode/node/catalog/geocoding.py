@@ -24,6 +24,8 @@ _COORDINATE_PATTERNS = tuple(
     )
 )
 _MAX_TEXT_LENGTH = 200
+_POSTAL_AREA_CHARS = 2
+"""Postal codes that share this many characters are near each other in most countries."""
 _MAX_TOWN_SPAN_E7 = DEGREE_E7 // 3
 """Members farther apart than this are assumed to be in different towns with the same name."""
 
@@ -56,13 +58,21 @@ def parse_coordinates(text: str) -> tuple[int, int] | None:
     )
 
 
-def locate_town(text: str, members: Iterable[Mapping[str, Any]]) -> tuple[int, int] | None:
+def locate_town(text: str, members: Iterable[Mapping[str, Any]], postcode: str = "") -> tuple[int, int] | None:
     """Return the centroid of the members whose name or address contains all words of *text*.
 
+    A *postcode* tells towns of the same name apart: only members count whose own begins in the same way.
     Returns None if no member matches or the matches are too far apart.
     """
     query_words = set(split_words(text))
-    profiles = (member["profile"] for member in members if "place" in member["profile"])
+    profiles = [member["profile"] for member in members if "place" in member["profile"]]
+    for word in split_words(postcode)[:1]:
+        area = word[:_POSTAL_AREA_CHARS]
+        profiles = [
+            profile
+            for profile in profiles
+            if any(other.startswith(area) for other in split_words(profile.get("address", "")))
+        ]
     points = [
         (profile["place"]["lat_e7"], profile["place"]["lon_e7"])
         for profile in profiles

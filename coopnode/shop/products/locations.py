@@ -99,13 +99,16 @@ async def locate_delivery(
 
     if not near and not await node.read(has_radius):
         return None
-    texts = [f"{address.postcode} {address.city}"]
-    if not await node.read(has_geographic_data, node.context.config):
-        texts = [near] if geocoding.parse_coordinates(near) else [*texts, address.postcode or address.city]
-    for text in texts:
-        if location := (await look_up_location(node, text, client)).to_location():
-            return location
-    return None
+    if await node.read(has_geographic_data, node.context.config):
+        return (await look_up_location(node, f"{address.postcode} {address.city}", client)).to_location()
+    members = await node.read(lambda tx: node.open_catalog(tx).list_members())
+    point = (
+        geocoding.parse_coordinates(near)
+        or geocoding.locate_town(f"{address.postcode} {address.city}", members)
+        or geocoding.locate_town(address.postcode, members)
+        or geocoding.locate_town(address.city, members, address.postcode)
+    )
+    return point and SearchLocation(*point)
 
 
 def _get_point(catalog: CatalogReader, member_id: bytes) -> tuple[int, int] | None:

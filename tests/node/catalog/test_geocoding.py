@@ -52,6 +52,8 @@ def test_town_is_located_from_member_addresses() -> None:
     ]
     assert geocoding.locate_town("talheim", members) == (470_010_000, 83_000_000)
     assert geocoding.locate_town("6000 Talheim", members) == (470_010_000, 83_000_000)
+    assert geocoding.locate_town("Talheim", members, "6004") == (470_010_000, 83_000_000)
+    assert geocoding.locate_town("Talheim", members, "8478") is None
     assert geocoding.locate_town("muhlegasse", members) == (470_000_000, 83_000_000)
     for unknown in ("Tal", "", " , ", "Talheim Bergen"):
         assert geocoding.locate_town(unknown, members) is None, unknown
