@@ -486,6 +486,7 @@ class ReturnInput(OrderActionInput, frozen=True, kw_only=True):
 
     lines: Annotated[list[LineInput] | None, describe_field("Default: what the buyer asked to return.")] = None
     restock: Annotated[bool, describe_field("Whether to add them to the stock.")] = True
+    keep_shipping: Annotated[bool | None, describe_field("Keep the shipping fee even if everything is back.")] = None
     occurred_at_ms: _OccurredAt = None
     text: _Text | None = None
 

@@ -279,6 +279,7 @@ class EventBody(TypedDict, total=False):
     shipped_ms: int
     location: str
     pickups: list[PickupReport]
+    keep_shipping: bool
     restock: bool
     shipment: int
     status: str

@@ -453,7 +453,10 @@ EVENT_SCHEMAS: dict[
     OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "shipment": _SHIPMENT_NUMBER, "text": _TEXT}),
     OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"reason": validation.text(1, 500)}),  # the reason is optional
     OrderEventKind.WITHDRAW: ({}, {"acknowledged": validation.boolean, "lines": _LINES}),
-    OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"restock": validation.boolean, "text": _TEXT}),
+    OrderEventKind.RECEIVE_RETURN: (
+        {"lines": _LINES},
+        {"keep_shipping": validation.boolean, "restock": validation.boolean, "text": _TEXT},
+    ),
     OrderEventKind.INVOICE: (
         {"number": _SHORT_TEXT, "issued_ms": _MS},
         # With `lines` this is a partial invoice, which includes shipping only if `includes_shipping` is set.

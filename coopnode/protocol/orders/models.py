@@ -207,6 +207,8 @@ class OrderState:
     """What the collector has passed on outside the monthly statement, less repayments."""
     dispute: str = ""
     """The buyer's open complaint."""
+    keeps_shipping_fee: bool = False
+    """Whether the fee stays owed even if all goods come back."""
     history: tuple[OrderEvent, ...] = ()
 
     @property
@@ -222,8 +224,10 @@ class OrderState:
 
     @property
     def has_shipping_fee(self) -> bool:
-        """Whether shipping is charged, which requires at least one billable item."""
-        return self.shipping_method is not None and any(map(self.get_billable_quantity, self.lines))
+        """Whether shipping is charged, which requires a billable item unless the seller keeps the fee."""
+        if self.shipping_method is None:
+            return False
+        return self.keeps_shipping_fee or any(map(self.get_billable_quantity, self.lines))
 
     @property
     def is_shipping_invoiced(self) -> bool:

@@ -203,6 +203,8 @@ def _on_withdraw(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     quantities = select_quantities(order, body, [line.fulfilled - line.returned for line in order.lines])
     updated = add_quantities(order, "returned", quantities)
+    if body.get("keep_shipping") and (order.request or {}).get("named_taxes"):  # Other buyers' nodes ignore it.
+        updated = replace(updated, keeps_shipping_fee=True)
     request_deltas = {line: -min(quantity, order.lines[line].returning) for line, quantity in quantities.items()}
     return add_quantities(updated, "returning", request_deltas)
 

@@ -687,6 +687,11 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
             "were never collected.",
             code=RejectionReason.INVALID_TRANSITION.value,
         )
+    if fields.get("keep_shipping") and not (order.request or {}).get("named_taxes"):
+        raise InvalidInputError(
+            "The site on which this order was placed runs a version that always refunds shipping. To keep the fee, "
+            "add it to the order as a product."
+        )
     with sending.checking_event():
         transitions.get_next_status(side, kind, order.status)
     required, optional = events.EVENT_SCHEMAS[kind]

@@ -275,7 +275,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "receive": ({}, {"lines": LINES, "shipment": integer(1, 1000), "text": TEXT}),
     "request_return": ({"lines": LINES}, {"reason": text_field(1, 500)}),
     "withdraw": ({}, {"acknowledged": boolean, "lines": LINES}),
-    "receive_return": ({"lines": LINES}, {"restock": boolean, "text": TEXT}),
+    "receive_return": ({"lines": LINES}, {"keep_shipping": boolean, "restock": boolean, "text": TEXT}),
     "complete": ({}, {}),
     "invoice": (
         {"number": SHORT_TEXT, "issued_ms": MS},
@@ -527,10 +527,14 @@ def tax_basis(order: Order) -> PricedItems:
     ]
 
 
+def is_fee_owed(order: Order) -> bool:
+    return "keep_shipping" in order or any(effective_quantities(order))
+
+
 def order_totals(order: Order) -> list[list[Any]]:
     quantities = effective_quantities(order)
     lines = [(item["quoted"], number) for item, number in zip(order["lines"], quantities, strict=True)]
-    return compute_totals(lines, order["shipping_method"] if any(quantities) else None, tax_basis(order))
+    return compute_totals(lines, order["shipping_method"] if is_fee_owed(order) else None, tax_basis(order))
 
 
 def amount_owed(order: Order) -> int:
@@ -578,6 +582,7 @@ def map_lines(order: Order, rule: Callable[[dict[str, Any]], Fraction]) -> list[
 
 def do_request_quote(order: Order, body: dict[str, Any], _: bytes) -> None:
     order["is_joint"] = "joint_payment" in body
+    order["named_taxes"] = body.get("named_taxes", False)
 
 
 def check_deposits(lines: list[dict[str, Any]]) -> None:
@@ -771,6 +776,8 @@ def do_receive_return(order: Order, body: dict[str, Any], _: bytes) -> None:
         order, body, map_lines(order, lambda item: Fraction(item["fulfilled"] - item["returned"]))
     )
     add_to_counter(order, "returned", chosen)
+    if body.get("keep_shipping") and order["named_taxes"]:
+        order["keep_shipping"] = True
     for line, quantity in zip(order["lines"], chosen, strict=True):
         line["returning"] = max(0, line["returning"] - quantity)
 
@@ -804,7 +811,7 @@ def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
         quoted.update({name: stated[name] for name in TAX_FIELDS if name in stated}, tax_included=True)
     require(grand_total(order_totals(order)) == agreed, "total_mismatch")
     chosen = select_quantities(order, body, map_lines(order, uninvoiced))
-    possible = any(effective_quantities(order)) and not is_fee_invoiced(order)
+    possible = is_fee_owed(order) and not is_fee_invoiced(order)
     require(possible or not body.get("includes_shipping"), "limit_exceeded")
     method = order["shipping_method"]
     has_fee = possible and method["fee_minor"] > 0 and body.get("includes_shipping", "lines" not in body)
@@ -838,7 +845,7 @@ def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
         fees = {
             (item["fee_minor"], item.get("tax_included", True)) for item in (invoice["fee"], order["shipping_method"])
         }
-        if body.get("includes_shipping", not any(effective_quantities(order)) or (is_default and len(fees) > 1)):
+        if body.get("includes_shipping", not is_fee_owed(order) or (is_default and len(fees) > 1)):
             invoice["fee"] = None
             is_empty = False
     add_document(order, body, {"of": body["invoice"], "open": {}, "fee": None}, is_empty)

@@ -325,6 +325,15 @@ def build_order_vectors() -> list[Vector]:
         "everything counts as returned",
         make_shipped().from_seller("receive_return", lines=[[0, 6], [1, 2]]),
     )
+    everything: dict[str, Any] = {"lines": [[0, 6], [1, 2]], "keep_shipping": True}
+    add_case("shipping not kept", "the buyer's node cannot", make_shipped().from_seller("receive_return", **everything))
+    capable = OrderThread().from_buyer("request_quote", items=[["FLOUR", 6], ["SOAP", 2]], named_taxes=True)
+    capable = capable.from_seller("quote", **QUOTE)
+    capable = capable.from_buyer("place_order", quote=capable.last_id, shipping_method=0, total_minor=TOTAL)
+    capable = capable.from_seller("accept", number="2027-00001").from_seller("shipment", shipment=1, status="shipped")
+    capable = capable.from_seller("invoice", **invoice).from_seller("receive_return", **everything)
+    capable = capable.from_seller("credit_note", number="G1", issued_ms=NOW_MS, invoice="R1")
+    add_case("shipping kept", "and not credited", capable)
     add_case(
         "dispute closed",
         "nothing is disputed or returning",

@@ -288,6 +288,8 @@ def parse_event_data(form: Form) -> Json:
         data["shipped_ms"] = parse_date_ms(form["shipped_on"])
     if "restock" in form:
         data["restock"] = form["restock"] == "yes"
+    if form.get("keep_shipping"):
+        data["keep_shipping"] = True
     if form.get("foreign_currency"):
         data["currency"] = form.get("currency", "")
     rows = [

@@ -169,6 +169,7 @@ def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields
 @_order_argument
 @_lines_option
 @click.option("--restock/--no-restock", default=True, show_default=True, help="Put the items back into stock.")
+@click.option("--keep-shipping", is_flag=True, default=None, help="Keep the shipping fee even if everything is back.")
 @_text_option
 def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Receive returned items, or empty containers as SKU:deposit."""
