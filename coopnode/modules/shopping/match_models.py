@@ -106,6 +106,12 @@ class SellerOffer:
         return self.quantity * (self.pack.bulk_quantity or 1)
 
     @property
+    def lot_size(self) -> int:
+        """The number of packs that the planner buys as one, since its prices are whole minor units for each."""
+        has_enough = self.stock_quantity is None or self.stock_quantity >= self.quantity
+        return self.quantity if self.pack.base_quantity > 1 and has_enough else 1
+
+    @property
     def deposit_minor(self) -> int:
         """The deposit for all packs."""
         return int(self.listing.get("deposit_minor", 0) * self.cart_quantity)

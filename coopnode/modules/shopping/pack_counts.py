@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass, field
 from enum import StrEnum
 from fractions import Fraction
-from functools import lru_cache
+from functools import lru_cache, partial
 from math import ceil
 
 from msgspec import Struct, structs
@@ -25,7 +25,6 @@ from coopnode.modules.shopping.product_text import analyze_text
 from coopnode.node.catalog import unit_prices
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.search import tokenizer
-from coopnode.node.catalog.unit_prices import to_piece_price
 from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _MICRO_PER_MILLI = 1_000
@@ -115,15 +114,17 @@ class PackOption(Struct, frozen=True):
     """The seller's minimum order quantity."""
     bulk_quantity: Quantity = 0
     """For goods weighed or cut to order, the seller's units in the pack, which is the whole required amount. Else 0."""
+    base_quantity: int = 1
+    """The number of packs that `price_tiers` are for, as with screws at a price per 100."""
 
     def get_quantity_needed(self, required: RequiredAmount) -> int:
         """Return the number of packs that covers the required amount, but at least the minimum order quantity."""
         return max(-(-required.amount // self.size), self.min_quantity)
 
     def get_cost_minor(self, quantity: int) -> int | None:
-        """Return the cost of a number of packs, or None if the price is on request."""
+        """Return the cost of a number of packs, rounded half up, or None if the price is on request."""
         price = next((tier.price_minor for tier in reversed(self.price_tiers) if tier.min_quantity <= quantity), None)
-        return None if price is None else price * quantity
+        return None if price is None else (2 * price * quantity + self.base_quantity) // (2 * self.base_quantity)
 
     def get_packs_in_stock(self, quantity_milli: int) -> int:
         """Convert a stock quantity to a number of packs."""
@@ -188,35 +189,38 @@ def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOp
     tiers = _get_price_tiers(listing)
     if isinstance(step := listing.get("quantity_step"), int):
         min_quantity += -min_quantity % step
+    build = partial(
+        PackOption, price_tiers=tiers, min_quantity=min_quantity, base_quantity=listing.get("base_quantity", 1)
+    )
     if required.measure is None:
         count = _count_units(listing, required) if required.unit else 1
         source = PackSizeSource.STATED if count else PackSizeSource.UNKNOWN
-        return PackOption(count or required.amount, source, tiers, min_quantity)
+        return build(count or required.amount, source)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
         pieces = count_pieces(listing, required)
         weight = get_contents(listing)
         if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
             pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
-            return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
+            return build(pieces, PackSizeSource.ESTIMATED)
         if pieces == 1 and required.amount > 1 and _may_hold_several(listing, required):
-            return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
-        return PackOption(pieces, PackSizeSource.STATED, tiers, min_quantity)
+            return build(required.amount, PackSizeSource.UNKNOWN)
+        return build(pieces, PackSizeSource.STATED)
     if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
         return _build_bulk_pack(listing, contents[1], required)
     contents = get_contents(listing)
     if contents is not None and contents[0] is not BaseUnit.PIECE:
         size = -(-contents[1] // _MICRO_PER_MILLI)  # Rounded up, so that two packs of 1 lb cover 2 lb.
         if contents[0] is required.measure:
-            return PackOption(max(size, 1), PackSizeSource.STATED, tiers, min_quantity)
+            return build(max(size, 1), PackSizeSource.STATED)
         density = required.density_g_per_l
         if not density or {contents[0], required.measure} != {BaseUnit.KILOGRAM, BaseUnit.LITER}:
             return None
         size = size * density // 1_000 if contents[0] is BaseUnit.LITER else size * 1_000 // density
-        return PackOption(max(size, 1), PackSizeSource.ESTIMATED, tiers, min_quantity)
+        return build(max(size, 1), PackSizeSource.ESTIMATED)
     if required.measure is BaseUnit.KILOGRAM and listing.get("weight_g"):
-        return PackOption(listing["weight_g"], PackSizeSource.GROSS_WEIGHT, tiers, min_quantity)
-    return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
+        return build(listing["weight_g"], PackSizeSource.GROSS_WEIGHT)
+    return build(required.amount, PackSizeSource.UNKNOWN)
 
 
 def has_pack_size(listing: ListingView, size: LineQuantity) -> bool:
@@ -251,7 +255,7 @@ def _get_price_tiers(listing: ListingView) -> tuple[SupplyPriceTier, ...]:
     if listing["price"] is None:
         return ()
     tiers = (1, listing["price"]["minor"]), *listing.get("price_tiers", ())
-    return tuple(SupplyPriceTier(quantity, to_piece_price(minor, listing)) for quantity, minor in tiers)
+    return tuple(SupplyPriceTier(quantity, minor) for quantity, minor in tiers)
 
 
 def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAmount) -> PackOption:

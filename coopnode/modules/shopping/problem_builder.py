@@ -25,6 +25,7 @@ from coopnode.modules.shopping.planner.problem import (
     PlannerShop,
     PurchaserProblem,
     SupplyOffer,
+    SupplyPriceTier,
     TravelCosts,
 )
 from coopnode.node.catalog.models import SearchLocation
@@ -283,10 +284,16 @@ def _prune_sellers(
 def _build_offer(demand: int, shop: int, seller_offer: SellerOffer, rank: int) -> SupplyOffer:
     pack = seller_offer.pack
     # A deposit counts against an offer, but not toward a minimum order or free shipping.
-    surcharge_minor = rank + seller_offer.deposit_minor // seller_offer.quantity
-    return SupplyOffer(
-        demand, shop, pack.size, pack.price_tiers, pack.min_quantity, seller_offer.stock_quantity, surcharge_minor
+    surcharge_minor = rank + seller_offer.deposit_minor * seller_offer.lot_size // seller_offer.quantity
+    stock_quantity = seller_offer.stock_quantity
+    if (lot_size := seller_offer.lot_size) > 1:
+        price = SupplyPriceTier(1, seller_offer.cost_minor or 0)
+        lot_count = stock_quantity and stock_quantity // lot_size
+        return SupplyOffer(demand, shop, pack.size * lot_size, (price,), 1, lot_count, surcharge_minor)
+    tiers = tuple(
+        SupplyPriceTier(tier.min_quantity, -(-tier.price_minor // pack.base_quantity)) for tier in pack.price_tiers
     )
+    return SupplyOffer(demand, shop, pack.size, tiers, pack.min_quantity, stock_quantity, surcharge_minor)
 
 
 def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, SellerOffer]]) -> ItemDemand:

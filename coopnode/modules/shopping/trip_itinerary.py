@@ -129,7 +129,8 @@ def build_shopping_trip(
     for purchase in plan.purchases:  # Offers, and therefore purchases, are in the order of the shopping list.
         supply = trip_problem.problem.offers[purchase.offer]
         _, offer = trip_problem.offers[purchase.offer]
-        item = TripItem(trip_problem.matches[supply.demand], offer, purchase.quantity, purchase.price_minor)
+        quantity = purchase.quantity * offer.lot_size
+        item = TripItem(trip_problem.matches[supply.demand], offer, quantity, purchase.price_minor)
         items[supply.shop, purchase.delivered] += (item,)
     previous_place = trip_problem.problem.travel.start
     visits = []

@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 
 from coopnode.modules.shopping import labels, problem_builder, views
+from coopnode.modules.shopping.match_models import LineMatch
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.planner.solve import solve_plan
+from coopnode.modules.shopping.trip_itinerary import build_shopping_trip
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from tests.modules.shopping.builders import ShoppingScenario, open_scenario
 from tests.support.web_harness import LocalCoop, listing_record
@@ -35,9 +37,11 @@ def create_coop(path: Path) -> LocalCoop:
             make_record("eier10", "Eier Freiland, 10 Stück", 420, unit="C62"),
             make_record("eier6", "Eier Freiland, 6 Stück", 270, unit="C62"),
             make_record("honig", "Waldhonig 500 g", 800),
+            make_record("niete", "Blindniete", 400, base_quantity=1_000),
         ]
     )
     rival.publish_records([make_record("honig", "Waldhonig 500 g", 1, deposit_minor=999)])
+    rival.publish_records([make_record("niete", "Blindniete", 950, unit="C62", pack_milli=1_000_000)])
     coop.sync()
     return coop
 
@@ -81,6 +85,18 @@ def test_price_moved_into_the_deposit_wins_neither_list_nor_plan(shop: ShoppingS
         ("Hofladen", None),
         ("Imkerei", 1_998),
     ]
+    assert plan_delivery(match) == [("Hofladen", 2, 1_600)]
+
+
+def test_price_per_thousand_is_not_rounded_per_piece(shop: ShoppingScenario) -> None:
+    match = shop.match_text("2000 Blindnieten")
+    offers = [offer for product in match.products for offer in product.offers]
+    assert [offer.cost_minor for offer in offers] == [800, 1_900]
+    assert plan_delivery(match) == [("Hofladen", 2_000, 800)]
+
+
+def plan_delivery(match: LineMatch) -> list[tuple[str, int, int]]:
+    """Return the seller, quantity and price of each purchase in the cheapest plan."""
     parcel = ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR")
     trip = problem_builder.build_trip_problem(
         [match],
@@ -88,4 +104,6 @@ def test_price_moved_into_the_deposit_wins_neither_list_nor_plan(shop: ShoppingS
         problem_builder.TripOptions(),
         datetime(2027, 3, 12),  # noqa: DTZ001 - (local time)
     )
-    assert solve_plan(trip.problem, PlanningMode.DELIVERED, iterations=20).goods_minor == 1_600
+    plan = build_shopping_trip(trip, solve_plan(trip.problem, PlanningMode.DELIVERED, iterations=20))
+    items = [item for delivery in plan.deliveries for item in delivery.items]
+    return [(item.offer.listing["member_name"], item.quantity, item.price_minor) for item in items]
