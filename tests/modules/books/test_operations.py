@@ -318,3 +318,15 @@ def test_weighed_goods_keep_their_net_price_on_the_invoice(env: OrderEnvironment
     )
     env.send_event("anna", order := env.buy(("BRIE", "0.372"), ("CRATE", 1)), "invoice")
     assert b">23.27</cbc:PriceAmount>" in load_invoice_file(env, "anna", order)
+
+
+@pytest.mark.parametrize("is_invoiced", [False, True])
+def test_shipping_fee_can_be_kept_when_everything_comes_back(env: OrderEnvironment, is_invoiced: bool) -> None:
+    order = env.buy(("PAN", 1), price_limit={"max_total_minor": 1_785, "currency": "EUR", "shipping_method": "parcel"})
+    env.send_event("anna", order, "shipment")
+    if is_invoiced:
+        env.send_event("anna", order, "invoice")
+    env.send_event("anna", order, "receive_return", lines=[[0, 1]], keep_shipping=True)
+    complete(env)
+    assert [env.view_order(name, order)["balance_due"]["minor"] for name in ("anna", "bert")] == [595, 595]
+    assert report(env, "sales")[0][-4:] == (500, 95, 0, 595)
