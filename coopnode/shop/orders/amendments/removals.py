@@ -129,7 +129,7 @@ def _count_returns(removed: RemovedGoods, event: OrderEvent, before: OrderState,
         on_shelf = subtract(sum_by_sku((sku, ready) for sku, _, ready in goods), removed.returning)
         removed.refused = add(removed.refused, _min(requested, on_shelf))
         removed.returning = add(removed.returning, _min(requested, on_shelf))
-    # Goods that are back in the order count anew if the buyer removes them again.
+    # Goods that are back in the order count again if the buyer removes them again.
     by_buyer = removed.by_buyer
     removed.proposed = _min(removed.proposed, by_buyer)
     removed.priced = _min(removed.priced, by_buyer)
