@@ -104,7 +104,7 @@ def is_loose(listing: ListingDetails) -> bool:
 
 def is_weighed_out(listing: ListingDetails) -> bool:
     """Return whether buyers order fractions of a weight, which the seller can hardly hit exactly."""
-    amount = get_listing_amount(listing) if get_measure_unit(listing) else None
+    amount = get_listing_amount(listing)
     return amount is not None and amount[0] is BaseUnit.KILOGRAM and get_quantity_step(listing) % 1 != 0
 
 

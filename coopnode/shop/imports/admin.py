@@ -128,6 +128,7 @@ class _ImportPage:
             is_complete=form.get("complete") == "1",
             dry_run=form.get("preview") == "1",
             allow_free=form.get("allow_free") == "1",
+            has_grid=True,
         )
         country = await self._admin.node.read(get_shop_country, context)
         return ProductTarget(context.data_dir, options, country, context.env.now_ms())

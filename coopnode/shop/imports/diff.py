@@ -103,6 +103,7 @@ class _Finding(Enum):
         "New products sold by weight are billed at the weight that you enter, up to a tenth more than was ordered. "
         "You can change that in the product list."
     )
+    ASSUMED_SIZE = Message("The file leaves open whether new products are packs, or what they contain. Check the rows.")
     SOLD_OUT = Message("Nearly all products would be sold out.")
 
 
@@ -203,6 +204,11 @@ class ImportDiff:
         """Record that a new product is billed by final weight although the file does not say so."""
         if self._count_finding(_Finding.FINAL_WEIGHT):
             self._first_findings[_Finding.FINAL_WEIGHT] = Message("{detail}", detail=sku.decode())
+
+    def add_assumed_size(self, sku: bytes) -> None:
+        """Record that a new product gets a proposed size that the seller has not seen."""
+        if self._count_finding(_Finding.ASSUMED_SIZE):
+            self._first_findings[_Finding.ASSUMED_SIZE] = Message("{detail}", detail=sku.decode())
 
     def add_similar_sku(self, sku: bytes) -> None:
         """Record that the file has another spelling of a product's SKU."""

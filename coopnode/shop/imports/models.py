@@ -74,6 +74,22 @@ class DatedPrice(Struct, frozen=True):
     """A sale outlasts a later change of the regular price, but applies only while it is lower."""
 
 
+class SizeProposal(Struct, frozen=True, array_like=True):
+    """Listing fields that a row suggests but does not state. Only a new product gets them."""
+
+    kind: str
+    """Either "content", for a size in the title, or "loose", for a price per 100 g. It names the file's setting."""
+    setting: str
+    """The name of the setting for this row alone."""
+    fields: dict[str, Any]
+    """Empty if the title's size is unclear."""
+    is_likely: bool
+    """If not, only the row's own setting accepts it."""
+    is_accepted: bool
+    is_chosen: bool
+    """The seller has decided, or has seen it in the grid."""
+
+
 @dataclass(slots=True)  # not frozen, which makes creating one for every row several times slower
 class ImportedListing:
     """A row that creates or updates a product. What it does not state is left unchanged.
@@ -102,6 +118,7 @@ class ImportedListing:
     """
     replaced_price: ListingRecord | None = field(default=None, compare=False)
     """The regular price, if a sale without dates has taken its place in `listing`. Only for the seller's review."""
+    proposal: SizeProposal | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

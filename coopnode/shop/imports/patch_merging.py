@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, tzinfo
+from typing import cast
 
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.schemas import Json
+from coopnode.common.units import get_unit_symbol
+from coopnode.node.catalog.unit_prices import get_quantity_step, is_weighed_out
 from coopnode.node.inventory.price_schedules import (
     PRICE_DEFAULTS,
     PricePeriod,
@@ -20,10 +23,12 @@ from coopnode.node.inventory.price_schedules import (
 )
 from coopnode.node.inventory.product_states import ProductState, Visibility
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.encoding import unpack
 from coopnode.shop.imports.models import ALL_FIELDS, NOT_TAXABLE
 from coopnode.shop.imports.patches import ListingPatch, PatchPrice
+from coopnode.shop.imports.size_proposals import find_title_content
 
 
 def apply_patch(
@@ -48,6 +53,8 @@ def apply_patch(
         return current
     regular = unpack(current.listing)
     fields = unpack(patch.fields)
+    if patch.proposal and patch.proposal.kind == "content":
+        fields |= _keep_content(regular, patch.proposal.fields)
     complete_fields = patch.complete_fields
     is_offered = patch.has_title and bool("price_minor" in fields or patch.dated_prices or complete_fields)
     periods = current.periods
@@ -73,6 +80,19 @@ def apply_patch(
     )
 
 
+def _keep_content(current: Json, title_content: Json) -> Json:
+    """Return a packaged product's size, which a row that counts pieces or bottles does not contradict.
+
+    A size that agrees with the title follows it, or the unit price would be wrong. The import asks about that.
+    """
+    content = {name: current[name] for name in ("unit", "pack_milli") if name in current}
+    if content.get("pack_milli", 1_000) == 1_000 or not get_unit_symbol(content.get("unit", "")):
+        return {}
+    if get_quantity_step(cast(ListingDetails, current)) % 1:
+        return {}
+    return title_content if title_content and content == find_title_content(current["title"]) else content
+
+
 def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) -> Json:
     if complete_fields == ALL_FIELDS and "title" in fields:
         return fields
@@ -86,6 +106,8 @@ def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) 
         listing.pop("deposit_minor", None)
     if "unit" in current and fields.get("unit", current["unit"]) != current["unit"]:
         listing.pop("pack_milli", None)
+        if is_weighed_out(cast(ListingDetails, current)) and "pack_milli" in current:  # Its step was one gram.
+            listing.pop("quantity_step", None)
     if "attributes" in listing and "attributes" in fields:
         fields = fields | {"attributes": listing["attributes"] | fields["attributes"]}
     listing |= fields

@@ -32,6 +32,7 @@ from coopnode.shop.imports.models import (
     ReadContext,
     RepeatedRow,
     RowResult,
+    SizeProposal,
     SkippedRow,
     WithdrawnRow,
     describe_row_position,
@@ -67,6 +68,7 @@ class ListingPatch(msgspec.Struct, array_like=True, gc=False):
     complete_fields: frozenset[str] = frozenset()
     dated_prices: list[PatchPrice] | None = None
     is_withdrawal: bool = False
+    proposal: SizeProposal | None = None
 
 
 _encode_patch = msgspec.msgpack.Encoder(order="deterministic").encode
@@ -258,9 +260,8 @@ def _encode_listing(key: bytes, row: ImportedListing) -> bytes:
     has_title = "title" in row.listing
     fields = records.encode_record(LISTING, key, row.listing if has_title else row.listing | _ANY_TITLE)
     prices = None if row.dated_prices is None else [_to_patch_price(key, price) for price in row.dated_prices]
-    return _encode_patch(
-        ListingPatch(fields if has_title else encode(row.listing), has_title, row.complete_fields, prices)
-    )
+    stated = fields if has_title else encode(row.listing)
+    return _encode_patch(ListingPatch(stated, has_title, row.complete_fields, prices, proposal=row.proposal))
 
 
 def _to_patch_price(key: bytes, dated: DatedPrice) -> PatchPrice:

@@ -45,6 +45,8 @@ class ImportOptions(Struct, frozen=True):
     """A price of 0 means free of charge, instead of no price."""
     is_currency_stated: bool = False
     """`currency` was given for this file, so a recipe must not override it unasked."""
+    has_grid: bool = False
+    """A question opens the grid, so the import may propose sizes that the seller can correct there."""
 
 
 def iter_valid_records(

@@ -20,17 +20,34 @@ from coopnode.shop.imports.column_suggestions import propose_recipe
 from coopnode.shop.imports.formats.importers import google_merchant
 from coopnode.shop.imports.grid.corrections import CorrectedTable
 from coopnode.shop.imports.grid.recipes import PRODUCTS, Recipe, RecipeBook
-from coopnode.shop.imports.grid.targets import CURRENCY, DECIMAL, UNIT, Findings, Proposal, RowOutcome, Setting
+from coopnode.shop.imports.grid.targets import (
+    CURRENCY,
+    DECIMAL,
+    UNIT,
+    Findings,
+    Proposal,
+    RowOutcome,
+    RowSwitch,
+    Setting,
+)
 from coopnode.shop.imports.marked_rows import find_marked_rows
 from coopnode.shop.imports.pipeline import ImportOptions
 from coopnode.shop.imports.review import FileReading, describe_offer
 from coopnode.shop.imports.rpc_schemas import ImportReport
+from coopnode.shop.imports.size_proposals import describe_proposal, describe_switch
 from coopnode.shop.imports.table_sources import STRUCK_STYLE, TableRow, TableSource
 
 _TAX_BASIS = Setting("tax", Message("Tax basis"), {"gross": Message("including tax"), "net": Message("plus tax")})
 _FRACTIONS = Setting(
     "fractions", Message("Prices with more decimals"), {"keep": Message("sell per 10, 100 or more")}, is_doubtful=True
 )
+_SIZE_SETTINGS = {
+    name: Setting(name, label, {"yes": accepted, "no": declined}, default="yes", is_doubtful=True)
+    for name, label, accepted, declined in (
+        ("content", Message("A size in the name is"), Message("the content"), Message("only part of the name")),
+        ("loose", Message("A price per 100 g is for"), Message("loose goods"), Message("a pack")),
+    )
+}
 _COMMON_FIELDS = (
     "title", "price", "sku", "quantity", "unit", "pack", "variant_name", "text", "category", "brand", "gtin",
     "tax_percent", "attribute",
@@ -99,7 +116,16 @@ class ProductTarget:
         offers = _OfferCheck(table, self._country, is_plain=reading.is_plain)
         for row in reading.iter_results():
             if isinstance(row, models.ImportedListing):
-                yield offers.describe(row)
+                outcome = offers.describe(row)
+                if proposal := row.proposal:
+                    outcome.switch = _build_switch(proposal)
+                    if (
+                        proposal.is_likely
+                        and proposal.fields
+                        and _SIZE_SETTINGS[proposal.kind] not in findings.settings
+                    ):
+                        findings.settings.append(_SIZE_SETTINGS[proposal.kind])
+                yield outcome
             elif isinstance(row, models.BadRow):
                 if not offers_fractions and (price := _find_fractional_price(row)):
                     offers_fractions = True
@@ -192,6 +218,11 @@ class _OfferCheck:
             for row in self._table.iter_body()
             if not any(row.cells[index].strip() for index in indexes if index < len(row.cells))
         }
+
+
+def _build_switch(proposal: models.SizeProposal) -> RowSwitch:
+    label = describe_switch(proposal) if proposal.fields else None
+    return RowSwitch(describe_proposal(proposal), label, proposal.setting, "no" if proposal.is_accepted else "yes")
 
 
 def _find_fractional_price(row: models.BadRow) -> str:

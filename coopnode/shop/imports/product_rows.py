@@ -62,6 +62,12 @@ _PRICE_WITH_UNIT = re.compile(
     r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})\.?"
 )
 _COUNT_WITH_UNIT = re.compile(r"([\d.,]{1,20}) ?([^\d\s]{1,20})")
+_NAMED_ALLERGEN = re.compile(
+    r"wheat|rye|barley|oats|spelt|weizen|roggen|gerste|hafer|dinkel|blé|seigle|orge|avoine|épeautre"
+    r"|almond|hazel|walnut|cashew|pecan|brazil|pista|macadamia|mandel|hasel|walnüsse|amande|noisette|noix",
+    re.IGNORECASE,
+)
+"""Cereals and nuts must be declared by name, but `allergens` has only their groups, so an attribute keeps the cell."""
 _MAX_CACHE_ENTRIES = 20_000
 _STATUS_FIELDS = frozenset({"published", "archived"})
 _STOCK_TERMS = frozenset({"available", "tracked", "backorder", "location"})
@@ -221,6 +227,9 @@ class ProductRowParser:
             cells["weight_g"] += f" {self._weight_unit}"
         if self._has_families:
             self._add_numbered_fields(row, listing)
+        if _NAMED_ALLERGEN.search(allergens := cells.get("allergens", "")):
+            named = {truncate_utf8(self._names["allergens"], 40): truncate_utf8(" ".join(allergens.split()), 500)}
+            listing["attributes"] = listing.get("attributes", {}) | named
         if price := cells.get("price"):
             if not price[-1].isdecimal():
                 _split_tax_basis(row, listing)

@@ -20,7 +20,7 @@ from zlib import crc32
 import msgspec
 
 from coopnode.common import money, units
-from coopnode.common.country_defaults import has_net_prices
+from coopnode.common.country_defaults import has_eu_rules, has_net_prices
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message, join_messages
 from coopnode.common.unit_names import get_unit_name
@@ -35,6 +35,7 @@ from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, MergeStep, Recipe, 
 from coopnode.shop.imports.other_tables import OtherTables, ask_about_rest
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
+from coopnode.shop.imports.size_proposals import describe_proposal, propose_size
 from coopnode.shop.imports.table_sources import RawRow, TableSource
 from coopnode.shop.imports.unread_columns import ask_about_columns
 
@@ -49,6 +50,10 @@ _TAX_BASES = {
     True: Message("including tax"),
     False: Message("plus tax"),
     None: Message("including tax, unless the product already has a net price"),
+}
+_OPEN_SIZES = {
+    "content": Message("new products show no unit price unless you give their pack size, even with a size in the name"),
+    "loose": Message("new products priced per 100 g are packs; choose loose goods on the import page"),
 }
 _DATE_OR_TIME = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}|\d\d?(:\d\d)+")
 
@@ -111,6 +116,9 @@ class FileReading:
             rows = self.other_tables.guard(rows, self._context)
         today = datetime.fromtimestamp(now_ms / 1_000, UTC).date()
         rows = self._watch(rows, today, options.allow_free or is_own_export)
+        # Other formats have their own fields for a pack's content.
+        if self._table and not is_own_export and self.format_name != "google":
+            rows = self._propose_sizes(rows)
         if is_own_export and (self.format_name == "ndjson" or "tax_included" in columns) and has_net_prices(country):
             rows = self._keep_gross_prices(rows)
         self._rows = rows
@@ -128,6 +136,20 @@ class FileReading:
     def iter_results(self) -> Iterator[models.RowResult]:
         """Yield the validated rows, in place of reading `records`."""
         return (row for row, _ in encode_rows(self._rows, 0, self._context))
+
+    def _propose_sizes(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
+        """Add proposals to the rows. Without a grid to correct them in, only saved choices apply."""
+        has_grid = self._is_reviewed or self._options.has_grid
+        needs_unit_prices = has_eu_rules(self._context.country) or self._context.country in ("CH", "GB")
+        for row in rows:
+            if isinstance(row, models.ImportedListing) and (
+                proposal := propose_size(row, self._recipe.settings, may_assume=has_grid)
+            ):
+                row.proposal = msgspec.structs.replace(proposal, is_chosen=True) if self._is_reviewed else proposal
+                is_open = not (proposal.is_accepted or proposal.is_chosen) and "price_minor" in row.listing
+                if is_open and (needs_unit_prices or proposal.kind == "loose"):
+                    self._context.report_remark(_OPEN_SIZES[proposal.kind], row.row)
+            yield row
 
     def _keep_gross_prices(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
         """Read an export of version 0.3, which marks only net prices. Rows added by hand look the same, so ask."""
@@ -266,8 +288,11 @@ class FileReading:
         if self._is_reviewed:
             return
         if self._recipe.has_corrections:
-            parts = [*map(_to_message, self._recipe.settings.values()), *map(describe_step, self._recipe.steps[:10])]
+            settings = [text for text in self._recipe.settings.values() if text not in ("yes", "no")]
+            parts = [*map(_to_message, settings), *map(describe_step, self._recipe.steps[:10])]
             parts += (label for part, label in HIDDEN_PARTS.items() if part in self._recipe.unhidden)
+            if len(settings) < len(self._recipe.settings):
+                parts.append(Message("Pack size"))
             if self._recipe.second_table:
                 parts.append(Message("Tables side by side"))
             self._context.report_remark(
@@ -362,7 +387,7 @@ class FileReading:
             row.row: ImportSample(
                 row.sku,
                 row.listing.get("title", ""),
-                list(describe_offer(row, self._context.country)),
+                [*describe_offer(row, self._context.country), *map(describe_proposal, filter(None, [row.proposal]))],
                 models.describe_row_position(row.row, row.line),
             )
             for row, _ in encode_rows(self._samples, 0)

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
+from coopnode.common.measures import WEIGHT
 from coopnode.shop.imports.column_names import describe_price_column
 from coopnode.shop.imports.models import ImportedListing, ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.product_rows import RowRules
@@ -125,7 +126,10 @@ ALIASES: dict[str, tuple[str, ...]] = {
     "ingredients": ("zutaten", "ingrédients"),
     "allergens": ("allergene", "allergènes"),
     "allergen_traces": ("may contain", "spuren", "traces"),
-    "weight_g": ("weight (g)", "gewicht_g", "gewicht (g)", "poids (g)"),
+    "weight_g": (
+        "gewicht_g",
+        *(f"{name} ({unit})" for name in ("weight", "gewicht", "poids") for unit in WEIGHT.sizes),
+    ),
     "min_quantity": (
         "minimum",
         "minimum order",

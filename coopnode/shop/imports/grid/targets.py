@@ -17,6 +17,15 @@ from coopnode.shop.imports.table_sources import TableSource
 RowStatus = Literal["refused", "doubtful", "ready", "skipped"]
 
 
+class RowSwitch(Struct, frozen=True):
+    """What is assumed about a row, and the setting that reverses it, if any."""
+
+    assumption: Message
+    label: Message | None
+    setting: str
+    value: str
+
+
 class RowOutcome(Struct):
     """What became of a row."""
 
@@ -38,6 +47,7 @@ class RowOutcome(Struct):
     """The row where another table seems to begin, if this row is a part of that. The cause has its `headings`."""
     subgroup: str = ""
     """Separates rows with the same cause that may need different decisions."""
+    switch: RowSwitch | None = None
 
     @property
     def cause_key(self) -> str:
