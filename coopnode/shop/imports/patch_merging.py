@@ -85,7 +85,7 @@ def _keep_content(current: Json, title_content: Json) -> Json:
 
     A size that agrees with the title follows it, or the unit price would be wrong. The import asks about that.
     """
-    content = {name: current[name] for name in ("unit", "pack_milli") if name in current}
+    content: Json = {name: current[name] for name in ("unit", "pack_milli") if name in current}
     if content.get("pack_milli", 1_000) == 1_000 or not get_unit_symbol(content.get("unit", "")):
         return {}
     if get_quantity_step(cast(ListingDetails, current)) % 1:

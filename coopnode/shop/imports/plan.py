@@ -228,7 +228,10 @@ class ImportPlanner:
                 fields = add_net_default(unpack(patch.fields), state.listing if state else None)
                 patch.fields = encode(fields) if state else encode_record(LISTING, key, fields)
             if self._assumes_tolerance and state is None and patch.has_title:
-                self._apply_proposal(key, patch)
+                if patch.proposal and patch.proposal.is_accepted:
+                    patch.fields = encode_record(LISTING, key, unpack(patch.fields) | patch.proposal.fields)
+                    if not patch.proposal.is_chosen:
+                        self._diff.add_assumed_size(key)
                 if b"unit" in patch.fields:
                     self._add_tolerance(key, patch)
             return apply_patch(key, state, patch, self._now_ms, self._get_zone)
@@ -236,12 +239,6 @@ class ImportPlanner:
             raise InvalidInputError(
                 "Product '{sku}' would become invalid: {detail}.", sku=key.decode(), detail=error.detail
             ) from error
-
-    def _apply_proposal(self, key: bytes, patch: patches.ListingPatch) -> None:
-        if patch.proposal and patch.proposal.is_accepted:
-            patch.fields = encode_record(LISTING, key, unpack(patch.fields) | patch.proposal.fields)
-            if not patch.proposal.is_chosen:
-                self._diff.add_assumed_size(key)
 
     def _add_tolerance(self, key: bytes, patch: patches.ListingPatch) -> None:
         """Give a new product that is weighed out the usual tolerance, unless its row states one or that it has none."""

@@ -227,7 +227,11 @@ class ProductRowParser:
             cells["weight_g"] += f" {self._weight_unit}"
         if self._has_families:
             self._add_numbered_fields(row, listing)
-        if _NAMED_ALLERGEN.search(allergens := cells.get("allergens", "")):
+        if (
+            "allergens" in cells
+            and not cells.get("ingredients")
+            and _NAMED_ALLERGEN.search(allergens := cells["allergens"])
+        ):
             named = {truncate_utf8(self._names["allergens"], 40): truncate_utf8(" ".join(allergens.split()), 500)}
             listing["attributes"] = listing.get("attributes", {}) | named
         if price := cells.get("price"):

@@ -35,7 +35,7 @@ from coopnode.shop.imports.grid.recipes import HIDDEN_PARTS, MergeStep, Recipe, 
 from coopnode.shop.imports.other_tables import OtherTables, ask_about_rest
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
-from coopnode.shop.imports.size_proposals import describe_proposal, propose_size
+from coopnode.shop.imports.size_proposals import TITLE_SIZE, describe_proposal, propose_size
 from coopnode.shop.imports.table_sources import RawRow, TableSource
 from coopnode.shop.imports.unread_columns import ask_about_columns
 
@@ -108,6 +108,8 @@ class FileReading:
         columns = [name for name in columns if self.is_plain or not re.search(r"\d", name)]
         self._header_id = _hash(self.format_name, columns)
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
+        # Other formats have their own fields for a pack's content.
+        self._proposes_sizes = self._table is not None and not is_own_export and self.format_name != "google"
         rows = self._file.rows
         self.other_tables: OtherTables | None = None
         if self._table and self.is_plain:
@@ -116,9 +118,6 @@ class FileReading:
             rows = self.other_tables.guard(rows, self._context)
         today = datetime.fromtimestamp(now_ms / 1_000, UTC).date()
         rows = self._watch(rows, today, options.allow_free or is_own_export)
-        # Other formats have their own fields for a pack's content.
-        if self._table and not is_own_export and self.format_name != "google":
-            rows = self._propose_sizes(rows)
         if is_own_export and (self.format_name == "ndjson" or "tax_included" in columns) and has_net_prices(country):
             rows = self._keep_gross_prices(rows)
         self._rows = rows
@@ -137,19 +136,16 @@ class FileReading:
         """Yield the validated rows, in place of reading `records`."""
         return (row for row, _ in encode_rows(self._rows, 0, self._context))
 
-    def _propose_sizes(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
-        """Add proposals to the rows. Without a grid to correct them in, only saved choices apply."""
-        has_grid = self._is_reviewed or self._options.has_grid
-        needs_unit_prices = has_eu_rules(self._context.country) or self._context.country in ("CH", "GB")
-        for row in rows:
-            if isinstance(row, models.ImportedListing) and (
-                proposal := propose_size(row, self._recipe.settings, may_assume=has_grid)
-            ):
-                row.proposal = msgspec.structs.replace(proposal, is_chosen=True) if self._is_reviewed else proposal
-                is_open = not (proposal.is_accepted or proposal.is_chosen) and "price_minor" in row.listing
-                if is_open and (needs_unit_prices or proposal.kind == "loose"):
-                    self._context.report_remark(_OPEN_SIZES[proposal.kind], row.row)
-            yield row
+    def _propose_size(self, row: models.ImportedListing) -> None:
+        """Add a proposal to the row. Without a grid to correct it in, only saved choices apply."""
+        proposal = propose_size(row, self._recipe.settings, may_assume=self._is_reviewed or self._options.has_grid)
+        if proposal is None:
+            return
+        row.proposal = msgspec.structs.replace(proposal, is_chosen=True) if self._is_reviewed else proposal
+        is_open = not (proposal.is_accepted or proposal.is_chosen) and "price_minor" in row.listing
+        country = self._context.country
+        if is_open and (proposal.kind == "loose" or has_eu_rules(country) or country in ("CH", "GB")):
+            self._context.report_remark(_OPEN_SIZES[proposal.kind], row.row)
 
     def _keep_gross_prices(self, rows: Iterator[models.RowResult]) -> Iterator[models.RowResult]:
         """Read an export of version 0.3, which marks only net prices. Rows added by hand look the same, so ask."""
@@ -209,6 +205,9 @@ class FileReading:
                             day=date.fromordinal(last_day).isoformat(),
                         )
                         self._context.report_doubt("expired", doubt)
+                is_named = self._proposes_sizes and "title" in row.listing
+                if is_named and ("pack_milli" in row.listing or TITLE_SIZE.search(row.listing["title"])):
+                    self._propose_size(row)
             yield row
 
     def _check_barcode(self, row: models.ImportedListing) -> None:

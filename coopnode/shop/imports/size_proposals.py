@@ -17,7 +17,7 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.shop.imports.models import ImportedListing, SizeProposal
 
-_TITLE_SIZE = re.compile(r"(?P<amount>\d[\d.,]{0,8}) ?(?P<unit>g|(?i:kg|gr|gramm?|[cdm]?l|lit(?:er|re)s?|lbs?|oz))\b")
+TITLE_SIZE = re.compile(r"(?P<amount>\d[\d.,]{0,8}) ?(?P<unit>g|(?i:kg|gr|gramm?|[cdm]?l|lit(?:er|re)s?|lbs?|oz))\b")
 _PLAIN_AMOUNT = re.compile(r"0[.,]\d{1,3}|\d{1,5}(?:[.,]\d\d?)?")
 """Not "1.000", which has two readings."""
 _COUNT_BEFORE = re.compile(r"(?<![\w.,])(\d{1,3}) ?[x×*] ?$", re.IGNORECASE)
@@ -49,11 +49,11 @@ def propose_size(row: ImportedListing, choices: Mapping[str, str], *, may_assume
     """
     listing = row.listing
     title = listing.get("title", "")
-    has_size = _TITLE_SIZE.search(title) is not None
+    has_size = TITLE_SIZE.search(title) is not None
     if has_size and _is_counted(listing):
         kind = "content"
         fields = find_title_content(title, is_outer_package=_is_outer_package(listing))
-        is_likely = not _RATED_GOODS.search(units.normalize_word(_TITLE_SIZE.split(title)[0]))
+        is_likely = not _RATED_GOODS.search(units.normalize_word(TITLE_SIZE.split(title)[0]))
     elif title and not has_size and listing.get("unit") == "GRM" and _PACK_SIGNS.isdisjoint(listing):
         pack_milli = listing.get("pack_milli", 1_000)
         if pack_milli not in (50_000, _COUNTER_MILLI, 250_000, 500_000):
@@ -74,7 +74,7 @@ def find_title_content(title: str, *, is_outer_package: bool = False) -> Json:
 
     The title of an outer package, such as a crate, must say how many it holds.
     """
-    matches = list(_TITLE_SIZE.finditer(title))
+    matches = list(TITLE_SIZE.finditer(title))
     if len(matches) != 1 or not _PLAIN_AMOUNT.fullmatch(matches[0]["amount"]):
         return {}
     size = matches[0]
