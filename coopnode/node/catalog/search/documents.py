@@ -339,7 +339,7 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
 def _add_prices(document: IndexDocument, listing: SearchableListing) -> None:
     if (price := listing.compared_price_minor) is None:
         return
-    if listing.has_high_deposit:
+    if listing.deposit_minor and listing.has_high_deposit:
         document.terms += " " + attribute_term(*HIGH_DEPOSIT)
     amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
     document.terms += " " + currency_term(listing.currency, None if amount is None else amount[0])
