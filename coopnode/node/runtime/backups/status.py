@@ -21,6 +21,7 @@ from coopnode.node.storage import Transaction
 from coopnode.node.storage.change_log import ChangeLog
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 
+NO_ANSWER = "it does not answer"
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
 MAX_LAG_MS = MINUTE_MS
@@ -74,6 +75,8 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
             unprotected_count = sum(count_sales.run(tx, updated_since_ms=newest_ms, limit=_MAX_COUNTED_ORDERS))
         findings = [_describe_progress(progress, _describe_copies(remote, now_ms), unprotected_count)]
     for copy in copies:
+        if copy.member and copy.problem == NO_ANSWER and now_ms < progress.behind_since_ms + MINUTE_MS:
+            continue  # After a start, the first attempt comes before the first connection.
         if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
             text = Message("Backing up to {place} failed: {reason}.", place=copy.label, reason=copy.problem)
             findings.append(BackupFinding("store_failed", "note", text))

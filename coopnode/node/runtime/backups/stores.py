@@ -23,6 +23,7 @@ from coopnode.common.data_dir import mkdir_durably, write_durably
 from coopnode.node.p2p.connection import NoResponseError, PeerConnection
 from coopnode.node.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.node.p2p.peer_client import BACKUPS_PATH, PeerClient, PeerRequestError, TunnelTarget
+from coopnode.node.runtime.backups.status import NO_ANSWER
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
@@ -291,7 +292,7 @@ class MemberStore:
         try:
             response = await connection.request(BackupRequest(0, name, offset, data), BackupResponse)
         except NoResponseError as error:
-            raise StoreError("it does not answer") from error
+            raise StoreError(NO_ANSWER) from error
         _check_status(APPEND_STATUSES[AppendOutcome(response.outcome)])
 
     async def retire(self, names: Collection[str]) -> None:
@@ -312,7 +313,7 @@ class MemberStore:
                 continue
             _check_status(response.status)
             return response.body
-        raise StoreError("it does not answer")
+        raise StoreError(NO_ANSWER)
 
 
 def _check_status(status: int) -> None:
