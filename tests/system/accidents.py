@@ -10,6 +10,7 @@ from collections.abc import Callable
 from functools import partial
 
 from coopnode.common.data_dir import DataDirectory
+from coopnode.node.state.business_clock import MIN_WITNESSES
 from coopnode.protocol.durations import DAY_MS
 from tests.system import checks, operators, trade, votes
 from tests.system.coop import Coop
@@ -72,7 +73,20 @@ def _set_clock_wrong(coop: Coop, victim: Machine) -> None:
     assert victim.try_cli("doctor").returncode == 1, "doctor overlooks the wrong clock"
     checks.check_edits(coop, victim)
     trade.complete_orders(coop, others)
+    # One other member cannot settle whose clock is wrong.
+    if len(coop.list_voters(others)) >= MIN_WITNESSES and all(other.is_reachable for other in others):
+        _wait_for_alert(coop, victim, "corrected_clock")
+        _sell_on_right_date(coop, victim, others[0])
     victim.clock_error_ms.value = 0
+
+
+def _sell_on_right_date(coop: Coop, seller: Machine, site: Machine) -> None:
+    order = trade.sell(coop, seller, site)
+    (view,) = trade.view_checkout(coop, order)["orders"]
+    invoices = seller.call("order.show", order=view["id"], side="seller")["invoices"]
+    assert invoices, f"{order} has no invoice"
+    for invoice in invoices:
+        assert abs(invoice["issued_ms"] - coop.clock.now_ms()) < DAY_MS, f"{invoice['number']} has the wrong date"
 
 
 # Lost data

@@ -65,7 +65,7 @@ async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_s
 def _join(node: NodeRuntime, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
     from coopnode.node.governance.members import founding
 
-    context, lock = open_context(tenant.data_dir, node.context.env, passphrase)
+    context, lock = open_context(tenant.data_dir, node.context.system_env, passphrase)
     try:
         context.consensus.heartbeats.is_node_running = False
         return asyncio.run(founding.join_coop(context, request))

@@ -66,7 +66,7 @@ def complete_handover(context: NodeContext) -> NodeContext:
     except Exception:
         context.write(lambda tx: tx.meta.set(SCHEDULED_KEY, None))  # or the node could never start again
         raise
-    return NodeContext(context.data_dir, context.keys, context.config, context.env, context.database)
+    return NodeContext(context.data_dir, context.keys, context.config, context.system_env, context.database)
 
 
 def _hand_over(tx: Transaction, context: NodeContext) -> None:

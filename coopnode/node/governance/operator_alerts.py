@@ -152,7 +152,7 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
     def join_names(member_ids: Iterable[bytes]) -> str:
         return ", ".join(sorted(map(context.get_trading_names(tx).get_name, member_ids)))
 
-    now_ms = context.env.now_ms()
+    now_ms = context.system_env.now_ms()
     chain_ms = get_chain_time_ms(context)
     clocks = peer_clocks.get_comparison(tx)
     if clocks.is_outvoted:
@@ -164,6 +164,13 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
             names=join_names(clocks.lead_minutes),
         )
         yield OperatorAlert(text, code="wrong_clock")
+    if context.clock.is_corrected:
+        text = _(
+            "Orders and invoices are dated {time}, because this computer's clock seems wrong. Correct it, or run "
+            "`coopnode recover` if it is right.",
+            time=format_datetime(context.env.now_ms()),
+        )
+        yield OperatorAlert(text, code="corrected_clock")
     block = block_dates.get_postponed(tx)
     if block is not None and block.needs_consent:
         text = _(

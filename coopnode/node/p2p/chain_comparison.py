@@ -57,7 +57,7 @@ async def _compare(host: PeerHost, connection: PeerConnection, peer: bytes) -> C
         if not response.has_more or not response.certificates:
             await host.import_blocks([], response.identities)
             coop = host.context.require_coop()
-            now_ms = host.context.env.now_ms()
+            now_ms = host.context.system_env.now_ms()
             return await host.read(chain_forks.find_fork, coop, peer, list(chain), now_ms)
         # Its last block may have been discarded with a change of tellers, and share its slot with the next one.
         slot = blocks.decode_certificate(response.certificates[-1]).blocks[0].slot

@@ -111,6 +111,8 @@ class PeerConnection:
         """Whether we have asked for the peer's whole chain, to look for a fork."""
         self.clock_base_ms: int | None = None
         """Added to our monotonic time, gives the time on the peer's clock."""
+        self.compared_clock_base_ms = 0
+        """The same for our own clock, when we read the peer's."""
         self.sent_clock_base_ms: int | None = None
         """The same for our own clock, as our latest status message showed it to the peer."""
         self.replica = ReplicaMode.FULL

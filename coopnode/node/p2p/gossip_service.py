@@ -33,6 +33,7 @@ from coopnode.node.p2p.sync.catchup import catch_up_with_peer
 from coopnode.node.p2p.sync.retention import find_lagging_heads
 from coopnode.node.p2p.sync.scheduler import SyncScheduler
 from coopnode.node.state import key_acceptance
+from coopnode.node.state.business_clock import MIN_JUMP_MS
 from coopnode.node.state.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.node.state.local_coop_state import get_recorded_identity_id
 from coopnode.node.state.supervision import cancel_tasks
@@ -183,7 +184,7 @@ class GossipService:
 
     async def _send_status(self, connection: PeerConnection) -> None:
         assert connection.peer is not None
-        connection.sent_clock_base_ms = self._context.env.now_ms() - self._context.env.monotonic_ms()
+        connection.sent_clock_base_ms = self._context.clock.get_own_base_ms()
         connection.send(await self._host.read(build_status, self._context, connection.peer))
 
     async def stop(self) -> None:
@@ -295,6 +296,15 @@ class GossipService:
             case _:
                 log.debug("%r: ignoring %s", connection, type(message).__name__)
 
+    async def _read_clock(self, connection: PeerConnection, time_ms: int) -> None:
+        """Record a peer's clock. If it was set, show ours: the peer cannot tell that from having been suspended."""
+        previous_ms = connection.clock_base_ms
+        base_ms = connection.clock_base_ms = time_ms - self._context.env.monotonic_ms() if time_ms else None
+        connection.compared_clock_base_ms = self._context.clock.get_own_base_ms()
+        was_set = previous_ms is not None and base_ms is not None and abs(base_ms - previous_ms) >= MIN_JUMP_MS
+        if was_set and connection.admitted.is_set():
+            await self._send_status(connection)
+
     async def _on_status(self, connection: PeerConnection, status: messages.StatusMessage) -> None:
         """Handle a peer's status: fetch the blocks that we lack, check its membership, then sync gossip."""
         try:
@@ -302,7 +312,7 @@ class GossipService:
             connection.replica = parse_replica_mode(status.replica)
             connection.store_nonce = status.store_nonce
             connection.chain_slot = status.slot
-            connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
+            await self._read_clock(connection, status.time_ms)
             self._context.wakeups.notify(NodeChange.NETWORK)
             await self._follow_chain(connection, status)
             if connection.admitted.is_set() or connection.is_merging:

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Iterator
+
 import msgspec
 from msgspec import Struct
 
 from coopnode.node.p2p.cut_off import LAST_CONTACT_KEY, count_other_members
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.state import grace_period
+from coopnode.node.state.business_clock import MIN_JUMP_MS
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobStatus
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
-from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_CLOCK_SKEW_MS
 
 CHECK_INTERVAL_S = 1.0
-MIN_JUMP_MS = 60_000
-"""A change of the wall clock against the monotonic one that counts as the clock being set."""
+MAX_COMPARISON_WAIT_MS = 10_000
 CLOCK_SETTLING_MS = HOUR_MS
 """How long a machine gets after the node's start to correct its clock."""
 MAX_UNCONFIRMED_MS = 90 * DAY_MS
@@ -53,15 +57,22 @@ def get_comparison(tx: Transaction) -> ClockComparison:
 
 def can_run_timers(tx: Transaction, context: NodeContext) -> bool:
     """Return whether to act on this node's clock. A shop whose neighbors are all away cannot wait for theirs."""
-    if not context.is_clock_ahead():
+    if not context.is_clock_ahead() or context.clock.is_corrected:
         return True
     has_settled = context.env.monotonic_ms() >= context.started_ms + CLOCK_SETTLING_MS
-    now_ms = context.env.now_ms()
+    now_ms = context.system_env.now_ms()
     is_plausible = (
         now_ms <= context.get_confirmed_time_ms() + MAX_UNCONFIRMED_MS
         or _get_unconfirmed_hours(tx, now_ms) >= MIN_UNCONFIRMED_HOURS
     )
     return has_settled and is_plausible and not get_comparison(tx).has_peers
+
+
+async def wait_for_comparison(context: NodeContext) -> None:
+    """After a start on a clock that has leaped ahead, give the members a moment to contradict it."""
+    until_ms = context.started_ms + MAX_COMPARISON_WAIT_MS
+    while context.clock.has_unconfirmed_leap and context.env.monotonic_ms() < until_ms:  # noqa: ASYNC110
+        await asyncio.sleep(CHECK_INTERVAL_S / 4)
 
 
 def _get_unconfirmed_hours(tx: Transaction, now_ms: int) -> int:
@@ -75,7 +86,7 @@ def _count_unconfirmed_hour(tx: Transaction, now_ms: int) -> None:
 
 
 class ClockMonitor:
-    """Keeps `NodeContext.peer_clock_base_ms` and the stored comparison current. Runs on the event loop."""
+    """Updates the context's `clock` and `peer_clock_base_ms`, and the stored comparison. Runs on the event loop."""
 
     def __init__(self, host: NodeHost, gossip: GossipService) -> None:
         self._host = host
@@ -83,7 +94,9 @@ class ClockMonitor:
         self._gossip = gossip
         env = host.context.env
         read = host.context.database.read
-        self._own_base_ms = env.now_ms() - env.monotonic_ms()
+        self._own_base_ms = host.context.clock.get_own_base_ms()
+        self._business_base_ms = env.now_ms() - env.monotonic_ms()
+        self._steady_since_ms = env.monotonic_ms()
         self._saved = read(get_comparison)
         self._hour_started_ms = env.monotonic_ms()
         # Until a peer answers, a long absence cannot be told from a clock that was wrong at boot.
@@ -93,8 +106,11 @@ class ClockMonitor:
     async def check(self) -> None:
         """Compare the clocks, and tell the peers if ours was set. Raises StorageError."""
         context = self._context
-        previous_ms = self._own_base_ms
-        own_ms = self._own_base_ms = context.env.now_ms() - context.env.monotonic_ms()
+        own_ms = context.clock.get_own_base_ms()
+        if abs(own_ms - self._own_base_ms) >= MIN_JUMP_MS:
+            self._steady_since_ms = context.env.monotonic_ms()
+        self._own_base_ms = own_ms
+        await self._update_business_clock()
         bases_ms = {
             peer: connection.clock_base_ms
             for peer, connection in self._gossip.get_connections().items()
@@ -109,10 +125,8 @@ class ClockMonitor:
             self._hour_started_ms = context.env.monotonic_ms()
         elif context.env.monotonic_ms() >= self._hour_started_ms + HOUR_MS:
             self._hour_started_ms = context.env.monotonic_ms()
-            await self._host.write(_count_unconfirmed_hour, context.env.now_ms())
+            await self._host.write(_count_unconfirmed_hour, context.system_env.now_ms())
         await self._gossip.correct_sent_clocks(own_ms, MIN_JUMP_MS)
-        if own_ms <= previous_ms - MIN_JUMP_MS:  # or their next attempts would lie far in the future
-            await self._host.write(lambda tx: tx.jobs.end_backoff(status=JobStatus.PENDING))
         leads = {
             peer: round((own_ms - base_ms) / 60_000)
             for peer, base_ms in bases_ms.items()
@@ -125,3 +139,31 @@ class ClockMonitor:
                 await self._host.write(grace_period.start_grace_period, true_base_ms + context.env.monotonic_ms())
             await self._host.write(lambda tx: tx.meta.set(_COMPARISON_KEY, msgspec.msgpack.encode(comparison)))
             self._saved = comparison
+
+    async def _update_business_clock(self) -> None:
+        context = self._context
+        monotonic_ms = context.env.monotonic_ms()
+        if (coop := context.coop) is not None:
+            is_steady = monotonic_ms >= self._steady_since_ms + MIN_UNCONFIRMED_HOURS * HOUR_MS
+            context.clock.compare(
+                list(self._iter_witness_bases_ms(coop.state)),
+                founded_ms=coop.genesis.time_ms,
+                is_proven=is_steady and not count_other_members(context),
+            )
+        previous_ms = self._business_base_ms
+        self._business_base_ms = context.env.now_ms() - monotonic_ms
+        if self._business_base_ms <= previous_ms - MIN_JUMP_MS:  # or their next attempts would lie far in the future
+            await self._host.write(lambda tx: tx.jobs.end_backoff(status=JobStatus.PENDING))
+        if context.clock.needs_saving():
+            await self._host.write(context.clock.save)
+
+    def _iter_witness_bases_ms(self, state: CoopState) -> Iterator[int]:
+        """Yield the clocks of the connected members that count as evidence against ours."""
+        earliest_ms = state.time_ms - MAX_BLOCK_AGE_MS - self._context.env.monotonic_ms()
+        for peer, connection in self._gossip.get_connections().items():
+            base_ms = connection.clock_base_ms
+            # A suspended machine misses monotonic time, so earlier readings would look slow.
+            is_current = abs(connection.compared_clock_base_ms - self._own_base_ms) < MIN_JUMP_MS
+            # One power cut can reset several clocks, and one member can invite several identities.
+            if base_ms is not None and is_current and base_ms >= earliest_ms and state.is_vouched_for(peer):
+                yield base_ms

@@ -165,5 +165,5 @@ def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> messages
     peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
     nonce = tx.meta.get("store_nonce") or bytes(8)
     return messages.StatusMessage(
-        state.slot, state.block_id, nonce, peer_heads[:16], context.env.now_ms(), context.scope.replica.value
+        state.slot, state.block_id, nonce, peer_heads[:16], context.system_env.now_ms(), context.scope.replica.value
     )

@@ -171,7 +171,7 @@ class NodeRuntime:
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
-            ("clock jumps", partial(wakeups.watch_clock, self.context.env)),
+            ("clock jumps", partial(wakeups.watch_clock, self.context.system_env)),
             ("clocks", wakeups.follow(NodeChange.ANY, peer_clocks.CHECK_INTERVAL_S, self.clock_monitor.check)),
             ("log truncation", self._run_log_truncation),
             ("reachability", self.reachability.run),
@@ -522,7 +522,7 @@ class NodeRuntime:
         """Do the periodic work, and return whether a postponed block can now be fetched again."""
         self.context.process_pending(tx)
 
-        return block_dates.release_postponed(tx, self.context.env.now_ms())
+        return block_dates.release_postponed(tx, self.context.system_env.now_ms())
 
     def _get_tick_due_ms(self) -> int:
         latest_ms = self.context.env.monotonic_ms() + int(TICK_INTERVAL_S * 1000)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -34,6 +35,7 @@ from coopnode.node.state import (
     sheet_replacement,
     suspect_threads,
 )
+from coopnode.node.state.business_clock import BusinessClock
 from coopnode.node.state.catalog_merge import BranchRecords
 from coopnode.node.state.consensus import block_dates, heartbeats
 from coopnode.node.state.consensus.engine import ConsensusEngine
@@ -131,6 +133,21 @@ class NodeContext:
             database.read(self.reload)
 
     @property
+    def env(self) -> Environment:
+        """Randomness and time. `now_ms` is corrected if the system clock is evidently wrong; see `BusinessClock`."""
+        return self._env
+
+    @env.setter
+    def env(self, env: Environment) -> None:
+        self.clock = BusinessClock(env)
+        self._env = replace(env, now_ms=self.clock.now_ms)
+
+    @property
+    def system_env(self) -> Environment:
+        """Like `env`, with the uncorrected clock. For consensus and catalog versions, and for comparing clocks."""
+        return self.clock.system_env
+
+    @property
     def config(self) -> NodeConfig:
         """The settings in effect. Replacing them wakes the background tasks."""
         return self._config
@@ -142,6 +159,7 @@ class NodeContext:
 
     def reload(self, tx: Transaction) -> None:
         """Reload the co-op state that another process has written."""
+        self.clock.load(tx)
         self.ingest.coop = local_coop_state.load_coop(tx)
         self._apply_reports(tx)
         self.resolve_scope(tx)
@@ -159,6 +177,7 @@ class NodeContext:
         return state is not coop.state
 
     def _start(self, tx: Transaction) -> None:
+        self.clock.load(tx, tx.messages.get_last_stored_ms())
         self.ingest.coop = local_coop_state.load_coop(tx)
         self._apply_reports(tx)
         destination_settings.apply_config(tx, self, self.config)
@@ -177,7 +196,7 @@ class NodeContext:
         self.resolve_scope(tx)
         self._was_member = self.is_member
         if self.is_member:
-            validation = ValidationContext(tx, self.require_coop(), self.env.now_ms())
+            validation = ValidationContext(tx, self.require_coop(), self.system_env.now_ms())
             if heartbeats.was_off(validation, self.member_id, grace_period.MIN_SKIPPED_MS):
                 grace_period.start_grace_period(
                     tx, validation.now_ms, heartbeats.load_heard_ms(validation, self.member_id)
@@ -311,11 +330,13 @@ class NodeContext:
     def is_clock_ahead(self) -> bool:
         """Return whether our clock is over a day ahead of what peers have confirmed."""
         base_ms = self.peer_clock_base_ms
-        return base_ms is not None and self.env.now_ms() > base_ms + self.env.monotonic_ms() + DAY_MS
+        return base_ms is not None and self.system_env.now_ms() > base_ms + self.env.monotonic_ms() + DAY_MS
 
     def get_confirmed_time_ms(self) -> int:
         """Return the time by which to delete things: ours, or the peers' while `is_clock_ahead`."""
-        return (self.peer_clock_base_ms or 0) + self.env.monotonic_ms() if self.is_clock_ahead() else self.env.now_ms()
+        if self.is_clock_ahead():
+            return (self.peer_clock_base_ms or 0) + self.env.monotonic_ms()
+        return self.system_env.now_ms()
 
     def get_quota(self, member_id: bytes) -> AuthorQuota:
         """Return a member's publishing quota under the current policy."""
@@ -458,7 +479,7 @@ class NodeContext:
         coop = self.require_coop()
         if versions.is_left_behind(coop.state) or not self.publisher.can_sign(tx, coop):
             return
-        validation = ValidationContext(tx, coop, self.env.now_ms())
+        validation = ValidationContext(tx, coop, self.system_env.now_ms())
         with suppress(ProtocolError):  # It is tried again, and must not stop a sale. The status shows what is missing.
             for item in sheet_replacement.pursue_request(validation, self.keys, self.consensus.publish_statement):
                 tx.post_commit.own_items.append(item)
@@ -596,7 +617,7 @@ class NodeContext:
             return
         if self.publisher.is_confirmed:  # a machine without a battery starts in the past
             peers_ms = 0 if self.peer_clock_base_ms is None else self.peer_clock_base_ms + self.env.monotonic_ms()
-            self.publisher.redate_future_heads(tx, max(self.env.now_ms(), peers_ms))
+            self.publisher.redate_future_heads(tx, max(self.system_env.now_ms(), peers_ms))
         if self._is_over_quota(tx):
             return  # the edits stay queued on disk; one later head will cover them all
         for published in self.publisher.publish(tx, self.coop.coop_id, self.config.name, self.config.country):
@@ -799,8 +820,8 @@ class NodeContext:
         """Sign and broadcast a statement, such as a ballot. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
         local_coop_state.require_supported_rules(self.require_coop().state)
-        if (chain_ms := self.require_coop().state.time_ms) > self.env.now_ms() + MAX_BLOCK_AGE_MS:
-            raise NodeError(block_dates.describe_future_chain(chain_ms, self.env.now_ms()))
+        if (chain_ms := self.require_coop().state.time_ms) > self.system_env.now_ms() + MAX_BLOCK_AGE_MS:
+            raise NodeError(block_dates.describe_future_chain(chain_ms, self.system_env.now_ms()))
         try:
             item = self.consensus.publish_statement(tx, kind, fields, revision)
         except ProtocolError as error:

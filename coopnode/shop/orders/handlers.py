@@ -376,6 +376,7 @@ HANDLERS = {
         replay.should_resend,
         admit_order_message,
         replay.join_branches,
+        replay.can_redate,
     )
 }
 

@@ -39,6 +39,14 @@ _GOODS_EVENTS = (
     OrderEventKind.RECEIVE_RETURN,
 )
 _DERIVED_EVENTS = (OrderEventKind.UPDATE_PICKUPS, OrderEventKind.CONFIRM_FUNDS, OrderEventKind.PAYMENT_RECEIPT)
+_UNBOOKED_EVENTS = (
+    OrderEventKind.REQUEST_QUOTE,
+    OrderEventKind.QUOTE,
+    OrderEventKind.PLACE_ORDER,
+    OrderEventKind.ACCEPT,
+    OrderEventKind.REJECT,
+    OrderEventKind.COMMENT,
+)
 _DESCRIPTIVE_FIELDS = ("text", "reason", "method", "paid_ms", "payment_id", "shipped_ms", "eta_ms", "restock")
 """What a person may enter differently when they record the same thing again."""
 
@@ -65,6 +73,11 @@ def should_resend(message: DirectMessage) -> bool:
         and not str(body.get("payment_id")).startswith(RECEIPT_ID_PREFIX)
         and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
     )
+
+
+def can_redate(message: DirectMessage) -> bool:
+    """Return whether an order message may get another date. Documents and the books must keep theirs."""
+    return message.body.get("event") in _UNBOOKED_EVENTS
 
 
 def is_automatic(message: DirectMessage) -> bool:

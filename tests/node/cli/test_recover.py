@@ -102,6 +102,6 @@ def test_minutes_from_a_clock_that_was_ahead_are_discarded(mill: NodeCli) -> Non
 
     edit_node(mill, make_minutes, ahead)
     assert diagnose(mill) == ["future_minutes"]
-    assert "Those minutes are discarded" in mill.invoke("recover", "--yes").stdout
+    assert "now goes by its clock" in mill.invoke("recover", "--yes").stdout
     assert diagnose(mill) == []
     assert [file.name.startswith("before-rewind") for file in (mill.home / "backups").iterdir()] == [True]

@@ -297,6 +297,8 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
         f"You will leave '{name}' when the notice period ends; `coopnode status` shows the date. Keep the node running "
         "until then. To stay, run `coopnode coop reactivate`."
     )
+    if result.offices:
+        output.print_line(f"Before then, propose an election to hand over your office: {', '.join(result.offices)}.")
     if yes:
         output.print_line(_AFTER_LEAVING)
 

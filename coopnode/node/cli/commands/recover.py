@@ -344,7 +344,7 @@ def _reconnect(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
 
 
 def _discard_future_minutes(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
-    return [f"Those minutes are discarded. Delete {_rewind(state, RewindChain())} once all is well."]
+    return [f"This node now goes by its clock. Delete {_rewind(state, RewindChain())} once all is well."]
 
 
 def _take_other_minutes(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
@@ -377,7 +377,7 @@ _REMEDIES: Mapping[AccidentCode, Remedy] = {
     "stolen_keys": Remedy("Replace the keys with your recovery sheet?", _replace_keys),
     "duplicate_node": Remedy("Is the other copy stopped, and should this one go on?", _take_over),
     "cut_off": Remedy("Do you have an address or an invitation to try?", _reconnect),
-    "future_minutes": Remedy("Is the clock right, so that those minutes can be discarded?", _discard_future_minutes),
+    "future_minutes": Remedy("Is the clock right, so that any later minutes can go?", _discard_future_minutes),
     "other_minutes": Remedy("Take their minutes?", _take_other_minutes),
 }
 """The accidents that are missing here need someone to act elsewhere."""

@@ -28,6 +28,7 @@ from coopnode.node.governance.members.rpc_schemas import (
     RewindChain,
     SupportMember,
 )
+from coopnode.node.governance.procedure.operations import list_own_offices
 from coopnode.node.governance.schemas import TellersResponse
 from coopnode.node.governance.views import GovernanceView
 from coopnode.node.p2p import peer_clocks
@@ -54,7 +55,7 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
     """Return the pending membership applications and their unmet criteria."""
     state = context.require_state()
     names = context.get_trading_names(tx)
-    now_ms = context.env.now_ms()
+    now_ms = context.system_env.now_ms()
     criteria = parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
     applications = []
     for application in proposal_builder.get_pending_applications(tx):
@@ -117,7 +118,8 @@ def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> Mem
     if state.is_indispensable(context.member_id):
         raise NodeError(Message("Only your node can record decisions. Leave once another member's node can."))
     context.sign_statement(tx, statements.LEAVE, {"slot": state.slot, "reason": request.reason})
-    return _apply_change(tx, context)
+    offices = list(list_own_offices(context))
+    return MembershipChange(_apply_change(tx, context).coop, offices)
 
 
 def reactivate_membership(tx: Transaction, context: NodeContext, request: ReactivateMembership) -> MembershipChange:
@@ -140,7 +142,11 @@ def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReco
             )
         )
     if not context.consensus.has_standing_call(tx):  # A new call would restart the waiting period.
-        fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
+        fields = {
+            "parent": context.consensus.get_tip_block_id(tx),
+            "updated_at_ms": context.system_env.now_ms(),
+            "group": b"",
+        }
         context.sign_statement(tx, statements.RECONVENE, fields)
     return _apply_change(tx, context)
 
@@ -174,8 +180,8 @@ def _find_newcomer(tx: Transaction, context: NodeContext, text: str) -> bytes:
 
 
 def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) -> MembershipChange:
-    """Discard the blocks dated more than a day ahead. Raises NodeError if there are none or our clock seems wrong."""
-    now_ms = context.env.now_ms()
+    """Discard blocks and a known time from the future. Raises NodeError if there are none or our clock seems wrong."""
+    now_ms = context.system_env.now_ms()
     clocks = peer_clocks.get_comparison(tx)
     if clocks.is_outvoted:
         raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
@@ -187,7 +193,12 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
             "By this computer's clock, the co-op has not been founded yet. If the clock is right, continue with "
             "`coopnode coop continue --successor`."
         )
+    was_behind = context.clock.is_behind_records
+    if was_behind:
+        context.clock.accept_system_clock(tx)
     if not block_dates.discard_future(tx, now_ms):
+        if was_behind:
+            return _apply_change(tx, context)
         raise NodeError("No minutes on this node are dated more than a day ahead. Nothing was changed.")
     _reload_shorter_chain(tx, context)
     return _apply_change(tx, context)

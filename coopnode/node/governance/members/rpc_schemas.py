@@ -236,6 +236,8 @@ class MembershipChange(Struct):
     """Acknowledges a change to this member's status or to their copy of the chain."""
 
     coop: str
+    offices: list[str] = []
+    """After a notice to leave, the elected offices that the member still has to hand over."""
 
 
 class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):

@@ -287,6 +287,7 @@ class MessageDeliveryService:
 
     async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[send_receive.DeliveryResult]:
         """Durably store incoming messages and return a result for each. On a database error, nothing is stored."""
+        await peer_clocks.wait_for_comparison(self._host.context)  # Waiting orders would be invoiced at once.
         try:
             return await self._receive_batch(envelopes, from_relay=from_relay)
         except Exception as error:  # one failing envelope must not block the others
@@ -342,6 +343,9 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
     if not peer_clocks.can_run_timers(tx, context):
         return  # everything would expire, and that cannot be undone
+    clocks = peer_clocks.get_comparison(tx)
+    if clocks.has_peers and (not clocks.is_outvoted or context.clock.is_corrected) and mailbox.can_auto_reply:
+        mailbox.redate_future_messages()
     for kind in get_index("messages"):
         if tx.modules.needs_maintenance(send_receive.get_message_owner(kind)):
             with mailbox.isolate(kind):

@@ -32,6 +32,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, get_party_seat
+from coopnode.protocol.treasury.sales import MAX_CLOCK_LEAD_MS
 
 log = logging.getLogger(__name__)
 DeliveryResult = tuple[str, bytes]
@@ -102,6 +103,8 @@ class MessageHandler(Struct, frozen=True):
     """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
     join_branches: Callable[[MessageBox, Sequence[DirectMessage], Sequence[BranchMessage]], None] | None = None
     """Takes over the resending. Receives our recovered messages in one thread, and those that we wrote instead."""
+    can_redate: Callable[[DirectMessage], bool] = lambda _: False
+    """Whether an undelivered message of ours may get another date, and with it another ID."""
 
 
 def get_message_owner(kind: str) -> Manifest:
@@ -477,6 +480,43 @@ class MessageBox:
         )
 
     # Recovery
+
+    def redate_future_messages(self) -> None:
+        """Sign again what we wrote while our clock was ahead, which recipients would reject until its date.
+
+        Call it only while other members confirm the time.
+        """
+        context = self.context
+        now_ms = context.env.now_ms()
+        for message_id in self.tx.messages.list_unacknowledged_after(now_ms + MAX_CLOCK_LEAD_MS):
+            stored = self.tx.messages.get(message_id)
+            assert stored is not None, "it was just listed"
+            message = decode_stored_message(stored.data)
+            is_erased = message.private_hash is not None and stored.private is None
+            is_own = message.member_id == context.member_id
+            if is_own and not is_erased and load_message_handler(message.kind).can_redate(message):
+                with self.isolate(message.kind, message.thread_id):
+                    self._redate(message, stored.private, now_ms)
+
+    def _redate(self, message: DirectMessage, private: bytes | None, now_ms: int) -> None:
+        context = self.context
+        redated = messages.sign_direct_message(
+            message.kind,
+            message.body,
+            author=message.author,
+            epoch=context.publisher.get_epoch(self.tx),
+            thread_id=message.thread_id,
+            number=message.number,
+            read_counts=dict(zip(message.recipients, message.read_counts, strict=True)),
+            sent_at_ms=now_ms,
+            salt=context.env.random_bytes(messages.SALT_BYTES),
+            coop_id=context.require_coop().origin_id,
+            seed=context.keys.signing_seed,
+            private=private,
+        )
+        self.tx.messages.replace(message.message_id, redated.message_id, redated.signed.to_bytes(), now_ms)
+        self._enqueue(redated)
+        self.dispatch(message.kind, message.thread_id)
 
     def resend_thread(self, thread_id: bytes, member_id: bytes) -> None:
         """Resend all messages of a conversation, such as an order, to a participant that has lost some."""

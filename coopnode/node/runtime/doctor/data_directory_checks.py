@@ -31,6 +31,7 @@ from coopnode.node.runtime.doctor.models import (
 )
 from coopnode.node.runtime.recovery.destinations import REVIEW_ADVICE, diagnose_destinations
 from coopnode.node.state import fork_report, high_water_mark, keystore
+from coopnode.node.state.business_clock import get_known_time_ms
 from coopnode.node.state.consensus import block_dates
 from coopnode.node.state.destinations import StoppedShop
 from coopnode.node.state.keystore import MemberKeys, WrongPassphraseError
@@ -41,6 +42,7 @@ from coopnode.node.storage import StorageError, Transaction, integrity
 from coopnode.node.storage.database import IncompatibleSchemaError
 from coopnode.node.storage.engines import open_read_only
 from coopnode.protocol.catalog import head
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
@@ -314,6 +316,13 @@ def _check_clock(tx: Transaction, env: Environment) -> Iterator[CheckResult]:
         message = f"The system clock is {hours:,.1f} hours behind the last item that this node received."
         yield error_result(
             "clock", message, "Set the clock and enable time synchronization: `timedatectl set-ntp true`."
+        )
+    if thread_ids := tx.messages.list_threads_after(max(env.now_ms(), get_known_time_ms(tx)) + DAY_MS):
+        orders = ", ".join(thread_id.hex()[:8] for thread_id in thread_ids)
+        yield note_result(
+            "clock",
+            f"These orders have entries dated in the future: {orders}.",
+            "Check their invoices and payments.",
         )
 
 

@@ -76,7 +76,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     """
     if context.coop is None or versions.is_left_behind(context.coop.state):  # An alert says so.
         return models.LivenessReport()
-    validation = ValidationContext(tx, context.coop, context.env.now_ms())
+    validation = ValidationContext(tx, context.coop, context.system_env.now_ms())
     if context.has_left:
         return models.LivenessReport([findings.describe_departure(validation.state.name)])
     if not context.is_member:
@@ -202,7 +202,7 @@ def describe_calls(
         supermajority_wait_ms=rule.wait_ms,
         tie_breaker=None if len(rule.electorate) % 2 else _name_members(tx, context, [rule.senior])[0],
         resumes_at_ms=start_ms,
-        is_overdue=start_ms is not None and start_ms + MIN_STALL_MS <= context.env.now_ms(),
+        is_overdue=start_ms is not None and start_ms + MIN_STALL_MS <= context.system_env.now_ms(),
         can_call=context.member_id in rule.electorate and not has_called,
     )
 

@@ -156,11 +156,17 @@ def _diagnose_clock(tx: Transaction, context: NodeContext) -> Iterator[NodeAccid
             Message("This computer's clock differs from the other members' clocks."),
             Message("Turn on automatic time where the clock is wrong."),
         )
-    elif chain_ms > context.env.now_ms() + MAX_BLOCK_AGE_MS:
+    elif chain_ms > context.system_env.now_ms() + MAX_BLOCK_AGE_MS:
         yield NodeAccident(
             "future_minutes",
             Message("The latest minutes are dated {time:datetime}, which is in the future.", time=chain_ms),
             Message("If this computer's clock is right now, discard them and propose again what they decided."),
+        )
+    elif context.clock.is_behind_records:
+        yield NodeAccident(
+            "future_minutes",
+            Message("This node has already run on {time:datetime}, which is in the future.", time=context.env.now_ms()),
+            Message("Correct this computer's clock, or confirm that it is right."),
         )
 
 

@@ -115,6 +115,14 @@ class MessageTable(Table):
         """Return the local sequence number of the most recently stored direct message, or 0."""
         return self._get_int("SELECT coalesce(max(id), 0) FROM messages")
 
+    def get_last_stored_ms(self) -> int:
+        """Return when the most recent direct message was stored, or 0."""
+        return self._get_int("SELECT coalesce((SELECT at_ms FROM messages ORDER BY id DESC LIMIT 1), 0)")
+
+    def list_threads_after(self, time_ms: int) -> list[bytes]:
+        """Return the threads with a message that was stored after a time. It scans the table, so it is for reports."""
+        return self._list(bytes, "SELECT DISTINCT thread FROM messages WHERE at_ms > ? ORDER BY thread", (time_ms,))
+
     def get_first_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's earliest message was first stored, even before a restore, or 0 if it has none."""
         return min((at_ms for at_ms, _ in self._load_thread(thread_id)), default=0)
@@ -146,6 +154,12 @@ class MessageTable(Table):
         """Delete a sent direct message that was rejected because another message in the thread had its number."""
         for table in ("messages", "outbox"):
             self._execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
+
+    def replace(self, old_id: bytes, message_id: bytes, data: bytes, at_ms: int) -> None:
+        """Put a message in the place of an undelivered one, and remove that from the outbox."""
+        self._execute("DELETE FROM outbox WHERE message_id = ?", (old_id,))
+        sql = "UPDATE messages SET message_id = ?, data = ?, at_ms = ? WHERE message_id = ?"
+        self._execute(sql, (message_id, data, at_ms, old_id))
 
     def erase_private_parts(self, thread_id: bytes, postponed: Mapping[bytes, int] | None = None) -> int:
         """Erase the personal data attached to a thread's messages, and return how many messages had any.
@@ -253,6 +267,16 @@ class MessageTable(Table):
             OutboxEntry,
             f"WHERE receipt IS NULL {condition} ORDER BY since_ms, rowid",
             () if thread_id is None else (thread_id,),
+        )
+
+    def list_unacknowledged_after(self, time_ms: int) -> list[bytes]:
+        """Return the IDs of the messages that were stored after a time and that no recipient has acknowledged."""
+        return self._list(
+            bytes,
+            "SELECT DISTINCT message_id FROM outbox CROSS JOIN messages USING (message_id)"
+            " WHERE receipt IS NULL AND at_ms > ?"
+            " AND NOT EXISTS (SELECT 1 FROM receipts WHERE receipts.message_id = outbox.message_id)",
+            (time_ms,),
         )
 
     def get_backlog(self) -> tuple[int, int]:
