@@ -43,7 +43,8 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
     orders = Message(
         "{name} stores your name, contact details, addresses, orders and messages. They are deleted {days} days after "
         "the order is closed, or after {inactive_days} days without activity. You can delete them earlier on your "
-        "order page.",
+        "order page. To settle with the seller, the items and amounts of an accepted order are kept without your name, "
+        "with the postal code or location if tax or delivery depended on it.",
         name=config.name,
         days=days,
         inactive_days=max(days, INACTIVE_DAYS),

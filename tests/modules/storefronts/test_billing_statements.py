@@ -11,6 +11,8 @@ from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissio
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests import retention
+from coopnode.shop.buyers.guests.hooks import Erasure
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
@@ -45,7 +47,9 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     order = transport.execute("bert" if by_guest else "cara", place_order)
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="complete")
-    if by_guest:
+    if by_guest:  # whose data is erased before they pay
+        erasure = Erasure(order_ids=[bytes.fromhex(order)])
+        transport.execute("bert", lambda tx, context: retention.erase_records(MessageBox(tx, context), erasure))
         transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="confirm_payment")
     publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
@@ -57,3 +61,13 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     with pytest.raises(NotFoundError, match="No commission is due"):
         net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []
+    (earned,) = net.run_operation("bert", rpc(ListCommissions))["earned"]
+    assert earned["due"]["minor"] == 200
+    if by_guest:
+        transport.execute("bert", lambda tx, context: retention.erase_records(MessageBox(tx, context), erasure))
+        for action, data in (("receive_return", {"lines": [[0, 2]]}), ("refund", {})):
+            transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action=action, data=data)
+        publish_all_accounts(transport)
+        assert not any(get_balances(transport).values())
+        assert not any(row["due"]["minor"] for row in net.run_operation("bert", rpc(ListCommissions))["earned"])
+        assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []

@@ -1,6 +1,7 @@
 """Delete guests' order data and unused buyer accounts after their retention periods.
 
-If the seller is this node's own member, the seller's record is kept, as the law requires.
+If the seller is this node's own member, the seller's record is kept, as the law requires. Of another seller's
+accepted order, only the signed parts are kept.
 """
 
 from __future__ import annotations
@@ -93,7 +94,8 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
 
 def _erase_messages(tx: Transaction, thread_id: bytes) -> None:
     order = reduce_thread(load_thread(tx, thread_id))
-    if order is not None and order.is_collected and order.number:  # They prove what this member owes the seller.
+    # The fee, a commission and collected money follow from the signed parts, also after a late payment or return.
+    if order is not None and order.number:
         tx.messages.erase_private_parts(thread_id)
     else:
         tx.messages.delete_thread(thread_id)
