@@ -117,6 +117,11 @@ def _resolve_scopes(request: schemas.AddApiToken) -> list[Permission]:
     granted = {*request.scopes, *(ROLE_PERMISSIONS[Role(request.role)] if request.role else ())}
     if not granted:
         raise InvalidInputError("Choose at least one scope.").for_field("scopes")
+    if Permission.PAYMENTS_CONFIRM in granted and Permission.PAYMENTS_WRITE not in granted:
+        raise InvalidInputError(
+            "A token records payments only with the scope payments:write, which also allows refunds. "
+            "Add that scope, or choose the role fulfillment."
+        ).for_field("scopes")
     return [scope for scope in schemas.API_SCOPES if scope in granted]
 
 

@@ -8,6 +8,9 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.logging import redact_text
 from coopnode.common.permissions import Role
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
@@ -80,13 +83,16 @@ def test_script_covers_every_operation() -> None:
 
 
 async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvironment) -> None:
-    orders = [(market.buy(), market.buy()) for _ in Role]
+    token_roles = [role for role in Role if role is not Role.CASHIER]
+    orders = [(market.buy(), market.buy()) for _ in token_roles]
     async with serve_shop(market) as shop:
+        with pytest.raises(InvalidInputError, match="also allows refunds"):
+            await shop.add_token("till", role="cashier")
         revoked, expired = [await shop.add_token(name, role="owner", expires_days=1) for name in ("revoked", "expired")]
         await shop.server.node.execute(RevokeApiToken("revoked"))
         strangers = [revoked, expired, "", shop.token[:-1], "\N{SNOWMAN}"]
         market.net.clock.tick(minutes=24 * 60)
-        for count, (role, (order, other)) in enumerate(zip(Role, orders, strict=True), 1):
+        for count, (role, (order, other)) in enumerate(zip(token_roles, orders, strict=True), 1):
             token = await shop.add_token(role, role=role)
             for template, body, roles in SCRIPT:
                 route = template.format(
@@ -104,8 +110,7 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
                     denied = await shop.call(route, body, token=stranger)
                     assert (denied.status, denied.headers["WWW-Authenticate"]) == (401, "Bearer"), route
                 response = await shop.call(route, body, token=token)
-                # The scope for payments includes refunds, so a cashier's token lacks it.
-                if (Role.FULFILLMENT if role is Role.CASHIER else role) not in f"owner manager {roles}".split():
+                if role not in f"owner manager {roles}".split():
                     assert response.json()["type"] == "urn:coopnode:problem:insufficient_scope", (role, route)
                     assert response.status == 403
                     response = await shop.call(route, body)  # fails if the denied request had an effect
