@@ -1,12 +1,13 @@
-"""Who is making the current change, for records that name their author."""
+"""Who is making the current change, for records that name their author, and what they may do."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
 _names: ContextVar[list[str]] = ContextVar("author")
+_permissions: ContextVar[Container[str]] = ContextVar("permissions")
 
 
 @contextmanager
@@ -25,3 +26,19 @@ def get_author() -> str:
     """Return who is making the current change; "" for what the node does by itself."""
     names = _names.get(None)
     return names[0] if names else ""
+
+
+@contextmanager
+def use_permissions(permissions: Container[str]) -> Iterator[None]:
+    """Limit the block, and the tasks that it starts, to an author's permissions."""
+    token = _permissions.set(permissions)
+    try:
+        yield
+    finally:
+        _permissions.reset(token)
+
+
+def is_permitted(permission: str) -> bool:
+    """Return whether the author has a permission that only the stored data shows to be needed. The node has all."""
+    permissions = _permissions.get(None)
+    return permissions is None or permission in permissions

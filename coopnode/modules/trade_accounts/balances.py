@@ -24,7 +24,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import EventBody
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShipmentStatus
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -73,6 +73,8 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
             json.dumps(list(_iter_open_invoices(order))),
         )
     )
+    proposed_minor = payment_status.get_proposed_increase_minor(order) if is_on_account or is_debt else 0
+    table.set_proposed_minor(thread_id, customer_id, proposed_minor)
     for invoice in order.invoices:
         if "collective" in invoice.body and (reference := signed_accounts.read_account(invoice.body).get("reference")):
             table.add_collective_order(reference, thread_id)
@@ -80,10 +82,9 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
 
 def _is_debt(tx: Transaction, context: NodeContext, order: OrderState, previous: TradeOrderRow | None) -> bool:
     """Return whether a customer with an account has got goods without paying by the method that they chose."""
-    if not payment_status.have_goods_left(order) or order.is_centrally_billed or order.is_collected:
+    if not payment_status.has_buyer_goods(order) or order.is_centrally_billed or order.is_collected:
         return False
-    is_delivered = any(row.received or row.status is ShipmentStatus.DELIVERED for row in order.shipments)
-    if order.balance_due_minor <= 0 or (payment_status.is_paid_in_person(order) and not is_delivered):
+    if order.balance_due_minor <= 0 or payment_status.is_awaiting_handover(order):
         return False
     if previous is not None and previous.balance_minor > 0:  # It outlasts the terms.
         return True
@@ -110,6 +111,23 @@ def has_credit(tx: Transaction, context: NodeContext, customer_id: bytes, order:
     if account is None or account.currency != order.currency:
         return False
     return order.balance_due_minor <= get_available_minor(tx, account)
+
+
+def get_excess_debt_minor(tx: Transaction, context: NodeContext, order: OrderState) -> int:
+    """Return how far a sale's customer is beyond their credit limit, if they accept all proposed changes."""
+    table = tx.table(TradeAccountTable)
+    customer_id = loading.get_customer_id(context, order)
+    account = None if customer_id is None else table.get(context.member_id, customer_id)
+    if account is None:
+        return 0
+    is_approved = account.status == AccountStatus.APPROVED
+    is_ordered_like_anyone = not (payment_status.is_on_account(order) or payment_status.is_entered_by_seller(order))
+    if is_approved and not account.credit_limit_minor and is_ordered_like_anyone:
+        return 0  # An account may be only for its prices.
+    statement = build_statement(tx, account.customer_id)
+    debt_minor: int = statement["balance_minor"] - statement["prepaid_minor"]
+    limit_minor = account.credit_limit_minor if is_approved else 0
+    return max(0, debt_minor + table.get_proposed_minor(account.customer_id) - limit_minor)
 
 
 def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> EventBody | None:
@@ -171,13 +189,18 @@ def _get_owed_since_ms(order: OrderState, zone: tzinfo) -> int:
     return max(to_entered_ms(event.body.get("paid_ms", event.message.sent_at_ms), zone) for event in events)
 
 
-def report_order(mailbox: MessageBox, thread_id: bytes) -> None:
+def report_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Follow up on a sale that may have changed its customer's balance."""
     table = mailbox.tx.table(TradeAccountTable)
     row = table.get_order(thread_id)
     account = None if row is None else table.get(mailbox.context.member_id, row.customer_id)
     if account is not None and send_statement(mailbox, account):
         _wake_orders(mailbox, account)
+    elif account is not None and order.number and order.history[-1].kind is OrderEventKind.REJECT_AMENDMENT:
+        # The credit that the proposal had reserved is free again.
+        for waiting in table.list_open_orders(account.customer_id):
+            if waiting.is_held:
+                mailbox.dispatch(ORDER_MESSAGE_KIND, waiting.thread_id)
 
 
 def review_account(mailbox: MessageBox, account: TradeAccountRow) -> None:
@@ -189,7 +212,8 @@ def review_account(mailbox: MessageBox, account: TradeAccountRow) -> None:
 
 def get_available_minor(tx: Transaction, account: TradeAccountRow) -> int:
     """Return how much more one of this member's customers can order on account."""
-    return compute_available_minor(account, build_statement(tx, account.customer_id))
+    available_minor = compute_available_minor(account, build_statement(tx, account.customer_id))
+    return max(0, available_minor - tx.table(TradeAccountTable).get_proposed_minor(account.customer_id))
 
 
 def compute_available_minor(account: TradeAccountRow, statement: Mapping[str, Any]) -> int:

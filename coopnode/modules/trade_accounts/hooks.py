@@ -33,7 +33,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     if payment := balances.build_prepaid_event(tx, local.thread_id, local.order):
         sending.send_event(local.mailbox, local.order, OrderSide.SELLER, payment)
     else:
-        balances.report_order(local.mailbox, local.thread_id)
+        balances.report_order(local.mailbox, local.thread_id, local.order)
     return payment is not None
 
 

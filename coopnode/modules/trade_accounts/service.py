@@ -90,6 +90,9 @@ class _TradeAccounts(CustomerAccounts):
         customer_id = loading.get_customer_id(context, order)
         return customer_id is not None and balances.has_credit(self._tx, context, customer_id, order)
 
+    def get_excess_debt_minor(self, context: NodeContext, order: OrderState) -> int:
+        return balances.get_excess_debt_minor(self._tx, context, order)
+
     def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
         from coopnode.modules.trade_accounts import monthly_invoices
 

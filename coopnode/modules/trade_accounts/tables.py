@@ -170,6 +170,18 @@ class TradeAccountTable(FeatureTable):
         """Return a customer's orders on account that are not settled, oldest first."""
         return self._select_orders("customer_id = ? AND balance_minor <> 0", customer_id)
 
+    def set_proposed_minor(self, thread_id: bytes, customer_id: bytes, amount_minor: int) -> None:
+        """Record what a change that waits for the customer would add to an order; 0 if there is none."""
+        if amount_minor:
+            self._upsert("trade_proposals", {"thread": thread_id}, customer_id=customer_id, amount_minor=amount_minor)
+        else:
+            self._execute("DELETE FROM trade_proposals WHERE thread = ?", (thread_id,))
+
+    def get_proposed_minor(self, customer_id: bytes) -> int:
+        """Return what the changes that wait for a customer would add to their balance."""
+        sql = "SELECT coalesce(sum(amount_minor), 0) FROM trade_proposals WHERE customer_id = ?"
+        return self._get_int(sql, (customer_id,))
+
     def list_unfinished_orders(self, customer_id: bytes) -> list[TradeOrderRow]:
         """Like `list_open_orders`, with those that are paid but await the monthly invoice."""
         condition = "customer_id = ? AND (balance_minor <> 0 OR uninvoiced_since_ms IS NOT NULL)"

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from coopnode.common.authors import use_author
+from coopnode.common.authors import use_author, use_permissions
 from coopnode.common.errors import truncate_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest, get_operation_name
@@ -68,7 +68,7 @@ class Actor(Struct):
         is_audited = is_sensitive or (request.is_audited and not is_read_only)
         try:
             self.require(*request.list_permissions(), fresh=is_sensitive)
-            with use_author(self.signature):
+            with use_author(self.signature), use_permissions(self.permissions):
                 yield
             outcome = AuditOutcome.OK
         except PermissionDeniedError:

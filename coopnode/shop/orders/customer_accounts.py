@@ -115,6 +115,10 @@ class CustomerAccounts:
         """Return whether the customer's available credit covers a sale that was not placed on account."""
         return False
 
+    def get_excess_debt_minor(self, context: NodeContext, order: OrderState) -> int:
+        """Return how far a sale's customer is beyond their credit limit, if they accept all proposed changes."""
+        return 0
+
     def issue_monthly_invoice(self, mailbox: MessageBox, thread_id: bytes) -> None:
         """Invoice what a sale's customer was sent in past months, as far as that is possible."""
 

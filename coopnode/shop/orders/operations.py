@@ -47,6 +47,7 @@ from coopnode.shop.notifications.tables.notifications import NotificationTable
 from coopnode.shop.orders import (
     automatic_texts,
     buyer_automation,
+    debt_controls,
     handlers,
     hooks,
     late_movements,
@@ -270,14 +271,15 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
         check_version(load_order(tx, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
         require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
-    if kind is OrderEventKind.ACCEPT_AMENDMENT and request.side == OrderSide.SELLER:
-        _record_consent(mailbox, row.thread_id, request.data)
-    elif kind is OrderEventKind.PLACE_ORDER and side is OrderSide.BUYER:
-        _place_order(mailbox, row.thread_id, request)
-    elif request.weigh_later and side is OrderSide.SELLER and _is_new_pickup(kind, request.data):
-        mark_ready(mailbox, row.thread_id, request.data)
-    else:
-        send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
+    with debt_controls.checking_debt(tx, context, row.thread_id):
+        if kind is OrderEventKind.ACCEPT_AMENDMENT and request.side == OrderSide.SELLER:
+            _record_consent(mailbox, row.thread_id, request.data)
+        elif kind is OrderEventKind.PLACE_ORDER and side is OrderSide.BUYER:
+            _place_order(mailbox, row.thread_id, request)
+        elif request.weigh_later and side is OrderSide.SELLER and _is_new_pickup(kind, request.data):
+            mark_ready(mailbox, row.thread_id, request.data)
+        else:
+            send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
 
 

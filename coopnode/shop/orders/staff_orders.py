@@ -69,7 +69,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
-from coopnode.shop.payments.status import ON_ACCOUNT, have_goods_left, is_on_account
+from coopnode.shop.payments.status import ON_ACCOUNT, has_buyer_goods, have_goods_left, is_on_account
 from coopnode.shop.shipping.delivery_days import find_default_day
 from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
@@ -304,7 +304,7 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(tx, thread_id)
-    if have_goods_left(order) and request.only_before_handover:
+    if has_buyer_goods(order) and request.only_before_handover:
         raise InvalidInputError("These goods have been handed over. Ask a manager to close the order.")
     if have_goods_left(order) and not request.not_collected:
         return write_off_order(tx, context, WriteOffOrder(request.order))

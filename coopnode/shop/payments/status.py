@@ -202,6 +202,11 @@ def have_goods_left(order: OrderState) -> bool:
     return any(row.status is not ShipmentStatus.READY or row.received for row in order.shipments)
 
 
+def has_buyer_goods(order: OrderState) -> bool:
+    """Like `have_goods_left`, but completing an order also counts as its handover."""
+    return have_goods_left(order) or order.status is OrderStatus.COMPLETED
+
+
 def get_proposed_increase_minor(order: OrderState) -> int:
     """Return what the change that waits for the buyer would add to the total. That much is not worth refunding yet."""
     pending = order.pending_amendment

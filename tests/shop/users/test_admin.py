@@ -382,6 +382,10 @@ async def test_cashier_takes_money_but_cannot_take_it_back(node: RunningNode) ->
     assert is_denied(await cem.post_form(path, action="refund", side="seller", amount="5"))
     assert is_denied(await cem.post_form(path, action="confirm_payment", side="seller", amount="-5"))
     assert is_denied(await cem.get("/admin/invoice-settings"))
+    unpaid = await cem.post_form("/admin/orders/new", sku0="oil", quantity0="1", is_handed_over="1")
+    path = unpaid.headers["Location"].partition("?")[0]
+    refused = await cem.post_form(path, action="receive_return", side="seller", quantity0="1", restock="no")
+    assert "Ask an owner or a manager" in refused.text
 
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:

@@ -24,7 +24,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import automatic_texts, reservations, seller_automation, sending
+from coopnode.shop.orders import automatic_texts, debt_controls, reservations, seller_automation, sending
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.amendments import drafts, repricing, views, weights
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
@@ -50,7 +50,8 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order_operations.check_version(recording.load_sale(tx, context, thread_id), request.expected_version)
-    send_amendment(mailbox, thread_id, request.changes)
+    with debt_controls.checking_debt(tx, context, thread_id):
+        send_amendment(mailbox, thread_id, request.changes)
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 

@@ -19,7 +19,15 @@ from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders import automatic_texts, descriptions, handlers, operations, seller_automation, sending
+from coopnode.shop.orders import (
+    automatic_texts,
+    debt_controls,
+    descriptions,
+    handlers,
+    operations,
+    seller_automation,
+    sending,
+)
 from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
 from coopnode.shop.orders.batches.lists import list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
@@ -48,7 +56,9 @@ class BulkSale(Struct, frozen=True):
     def send(self, kind: OrderEventKind, **fields: object) -> None:
         """Send an event as the seller, without its empty fields. Raises InvalidInputError."""
         filled = {name: value for name, value in fields.items() if value != ""}
-        operations.send_order_event(MessageBox(self.tx, self.context), self.thread_id, OrderSide.SELLER, kind, filled)
+        mailbox = MessageBox(self.tx, self.context)
+        with debt_controls.checking_debt(self.tx, self.context, self.thread_id):
+            operations.send_order_event(mailbox, self.thread_id, OrderSide.SELLER, kind, filled)
 
 
 def remove_missing(missing: Mapping[int, Quantity], sale: BulkSale) -> None:

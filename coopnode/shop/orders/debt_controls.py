@@ -1,0 +1,96 @@
+"""Keep staff who do not handle payments from granting credit or forgiving a debt through an order.
+
+The checks compare an order before and after an action, so they hold for any action that has such an effect.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from coopnode.common.authors import is_permitted
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
+from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.stock_ledger import load_quantity
+from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.payments import status as payment_status
+
+
+class DebtControlError(InvalidInputError):
+    """The action needs someone who handles payments. A bulk action skips the order, as for any invalid input."""
+
+    def __init__(self, message: Message) -> None:
+        super().__init__(message, code="insufficient_scope")
+        self.status = 403
+
+
+@contextmanager
+def checking_debt(tx: Transaction, context: NodeContext, thread_id: bytes) -> Iterator[None]:
+    """Raise DebtControlError after a block that has changed a sale's debt in a way that its author may not.
+
+    The caller must then roll the block back.
+    """
+    before = None if is_permitted(Permission.PAYMENTS_WRITE) else reduce_thread(load_thread(tx, thread_id))
+    if before is None or get_party_member_id(before.seller) != context.member_id:
+        yield
+        return
+    accounts = get_accounts(tx)
+    excess_minor = accounts.get_excess_debt_minor(context, before)
+    yield
+    after = reduce_thread(load_thread(tx, thread_id)) or before
+    if accounts.get_excess_debt_minor(context, after) > excess_minor and not _is_agreed_change(before, after):
+        raise DebtControlError(
+            Message(
+                "This customer has too little credit left. Have them pay first, or ask an owner or a manager. "
+                "An API token needs the scope payments:write."
+            )
+        )
+    if _is_debt_at_stake(before) and _hides_goods(tx, context, before, after):
+        raise DebtControlError(
+            Message(
+                "This would lower what the customer owes without adding goods to a counted stock. "
+                "Ask an owner or a manager. An API token needs the scope payments:write."
+            )
+        )
+
+
+def _is_agreed_change(before: OrderState, after: OrderState) -> bool:
+    """Return whether the action was an amendment within what was ordered, such as final weights."""
+    kinds = {event.kind for event in after.history[len(before.history) :]}
+    needed_consent = after.pending_amendment is not None or OrderEventKind.ACCEPT_AMENDMENT in kinds
+    return OrderEventKind.AMEND in kinds and not needed_consent and after.shipments == before.shipments
+
+
+def _is_debt_at_stake(order: OrderState) -> bool:
+    """Return whether the buyer has goods, and would gain from a lower total without anyone approving a refund."""
+    is_credited = payment_status.is_on_account(order) or any(
+        event.body.get("method") == payment_status.PREPAID_CREDIT
+        for event in payment_status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT)
+    )
+    is_settled_by_itself = is_credited or order.is_collected or order.is_centrally_billed
+    return payment_status.has_buyer_goods(order) and (order.balance_due_minor > 0 or is_settled_by_itself)
+
+
+def _hides_goods(tx: Transaction, context: NodeContext, before: OrderState, after: OrderState) -> bool:
+    """Return whether a handover was taken back, or goods were returned in a way that no stock count can confirm."""
+    if not payment_status.has_buyer_goods(after):
+        return True
+    if after.total.total_minor >= before.total.total_minor:
+        return False
+    for event in after.history[len(before.history) :]:
+        if event.kind is OrderEventKind.RECEIVE_RETURN:
+            lines = (after.lines[number].quoted for number, _ in event.body["lines"])
+            skus = [line["sku"] for line in lines if not is_deposit(line)]
+            is_restocked = event.body.get("restock", True)
+            if any(not is_restocked or load_quantity(tx, context, sku) is None for sku in skus):
+                return True
+    return False

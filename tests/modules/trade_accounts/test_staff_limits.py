@@ -1,0 +1,101 @@
+"""Staff who do not handle payments can neither grant credit nor forgive a debt."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.permissions import ROLE_PERMISSIONS, Role
+from coopnode.common.rpc import RpcRequest, parse_request
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.actors import Actor
+from coopnode.node.runtime.audit_schemas import AuditChannel
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from tests.modules.trade_accounts.test_staff_orders import NAME, add_customer, enter_order, get_amount
+from tests.modules.trade_accounts.trade_environment import set_terms
+from tests.support.order_environment import FLOUR, OrderEnvironment
+from tests.support.rpc import rpc
+
+pytestmark = pytest.mark.quick
+
+
+def run_as(env: OrderEnvironment, role: Role, request_type: type[RpcRequest[Any]], **arguments: Any) -> Any:
+    actor = Actor(AuditChannel.WEB, "pat", ROLE_PERMISSIONS[role])
+    with actor.perform(parse_request(request_type, arguments), is_read_only=False):
+        return env.post.execute("anna", rpc(request_type), **arguments)
+
+
+def act(env: OrderEnvironment, order: str, action: str, role: Role = Role.FULFILLMENT, **data: Any) -> None:
+    run_as(env, role, SubmitOrderAction, order=order, action=action, side="seller", data=data)
+
+
+def amend(env: OrderEnvironment, order: str, quantity: int, role: Role = Role.FULFILLMENT) -> None:
+    run_as(env, role, AmendOrder, order=order, changes={"quantities": [["flour", quantity]]})
+
+
+def test_only_a_manager_enlarges_an_order_beyond_the_limit(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="15")
+    order = enter_order(env, is_handed_over=False)["id"]
+    amend(env, order, 6)
+    with pytest.raises(InvalidInputError, match="too little credit"):
+        amend(env, order, 7)
+    assert get_amount(env, "balance") == 1_500
+    amend(env, order, 8, Role.MANAGER)
+    act(env, order, "shipment", status="delivered")
+    assert get_amount(env, "balance") == 2_000
+
+
+def test_proposed_change_reserves_credit_and_a_held_order_needs_a_manager(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="25")
+    first = env.buy(("flour", 4))
+    with pytest.raises(InvalidInputError, match="too little credit"):
+        amend(env, first, 20)
+    amend(env, first, 7)
+    second = env.buy(("flour", 4))
+    with pytest.raises(InvalidInputError, match="too little credit"):
+        act(env, second, "accept")
+    proposal = env.view_order("bert", first)["pending_amendment"]["id"]
+    env.send_event("bert", first, "reject_amendment", amendment=proposal)
+    assert env.view_order("anna", second)["status"] == "accepted"
+
+
+def test_unpaid_pickup_needs_credit(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="5")
+    order = enter_order(env, payment_method="pickup", is_handed_over=False)["id"]
+    for status in ("shipped", "delivered"):
+        with pytest.raises(InvalidInputError, match="too little credit"):
+            act(env, order, "shipment", status=status)
+    act(env, order, "shipment", status="ready")
+    with pytest.raises(InvalidInputError, match="too little credit"):
+        act(env, order, "complete")
+    assert not run_as(env, Role.FULFILLMENT, UpdateOrders, action="deliver", orders=[order])["updated"]
+    assert get_amount(env, "balance") == 0
+    act(env, order, "confirm_payment", Role.CASHIER)
+    act(env, order, "shipment", shipment=1, status="delivered")
+
+
+@pytest.mark.parametrize("is_prepaid", [False, True])
+def test_packer_lowers_a_debt_only_by_counted_goods_or_empties(env: OrderEnvironment, is_prepaid: bool) -> None:
+    listing = FLOUR | {"deposit_minor": 15}
+    env.net.run_operation("anna", rpc(AddListing), sku="jar", listing=listing, quantity_milli=9_000)
+    env.net.run_operation("anna", rpc(AddListing), sku="uncounted", listing=FLOUR)
+    add_customer(env, credit_limit="100")
+    if is_prepaid:
+        env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="50")
+    order = enter_order(env, items=[{"sku": "jar", "quantity": 4}, {"sku": "uncounted", "quantity": 1}])["id"]
+    for action, data in (
+        ("receive_return", {"lines": [[0, 1]], "restock": False}),
+        ("receive_return", {"lines": [[2, 1]]}),
+        ("shipment", {"shipment": 1, "status": "ready"}),
+    ):
+        with pytest.raises(InvalidInputError, match="Ask an owner or a manager") as refusal:
+            act(env, order, action, **data)
+        assert refusal.value.status == 403
+    act(env, order, "receive_return", lines=[[0, 1]])
+    act(env, order, "receive_return", lines=[[1, 1]], restock=False)
+    act(env, order, "receive_return", Role.MANAGER, lines=[[0, 1]], restock=False)
