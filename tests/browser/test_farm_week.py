@@ -116,7 +116,7 @@ async def test_thirty_orders_a_shortage_and_a_moved_day(
     await page.get_by_label("How many of the 20 ordered").fill("10")
     await page.get_by_label("Message to buyers").fill("The hens are molting.")
     await check_layout(page, "farm-shortage")
-    await page.get_by_role("button", name="Cancel what is missing").click()
+    await page.get_by_role("button", name="Cancel or replace what is missing").click()
     await page.get_by_role("link", name="Van (18)").click()
     assert await list_told(farm, smtp, "2 × Eggs", "The hens are molting.") == list(EGG_BUYERS[5:])
 

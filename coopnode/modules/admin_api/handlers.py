@@ -338,7 +338,11 @@ def _update_orders(call: ApiCall, body: schemas.BulkActionInput) -> schemas.Bulk
 
 def _report_shortage(call: ApiCall, body: schemas.ShortageInput) -> schemas.BulkActionResult:
     request = _build_order_query(body).to_request(
-        batches.ReportShortage, available=body.available, text=body.text, keep_selling=body.keep_selling
+        batches.ReportShortage,
+        available=body.available,
+        text=body.text,
+        keep_selling=body.keep_selling,
+        substitute=body.substitute,
     )
     return _describe_bulk_result(call.execute(request))
 

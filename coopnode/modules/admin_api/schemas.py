@@ -324,6 +324,7 @@ class ShortageInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_fie
     available: _QuantityInput
     text: _Text = ""
     keep_selling: Annotated[bool, describe_field("Leave the stock as it is.")] = False
+    substitute: Annotated[str, describe_field("The SKU to offer instead. Declining cancels what is missing.")] = ""
 
 
 class BulkActionOrder(ApiResponse, frozen=True, kw_only=True):

@@ -78,6 +78,7 @@ CONSENT_RECORDED = Message(
     "The shop has recorded that you agreed to the change by phone or in person. If you did not, tell the shop."
 ).id
 RUN_SHORT = Message("Some items of this order have run short. The shop will tell you what it can supply.").id
+NOT_SUBSTITUTED = Message("The missing items are canceled without a substitute.").id
 CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.").id
 ERASURE_REQUEST = Message("Please delete my name and address as soon as the law allows.").id
 """Not one of `AUTOMATIC_MESSAGES`: the buyer sends it, so no node generates it again after a restore."""
@@ -92,6 +93,7 @@ AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYM
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
 AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY, REPRICING_UPHELD, REPRICING_DROPPED}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
+AUTOMATIC_MESSAGES |= {NOT_SUBSTITUTED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

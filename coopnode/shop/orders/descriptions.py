@@ -327,7 +327,19 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:
     """Format quantities as "2 × Flour, 1.5 kg Plums", abbreviating long lists."""
-    return _format_items((order.lines[number].quoted, quantity) for number, quantity in rows)
+    lines = _translate_deposits(line.quoted for line in order.lines)
+    return _format_items((lines[number], quantity) for number, quantity in rows)
+
+
+def _translate_deposits(lines: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """A deposit's title is signed in English. It follows the line of its goods."""
+    translated: list[Mapping[str, Any]] = []
+    for line in lines:
+        is_deposit = line.get("deposit") and translated
+        translated.append(
+            {**line, "title": _("Deposit: {title}", title=translated[-1]["title"])} if is_deposit else line
+        )
+    return translated
 
 
 def _format_items(rows: Iterable[tuple[Mapping[str, Any], Quantity]]) -> str:
@@ -366,7 +378,7 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
     total = _format_amount(order, body["total_minor"])
     label = (
         _("Change proposed, new total {amount}", amount=total)
-        if event.is_proposal and not is_entered_by_seller(order)
+        if event.is_proposal and ("shortage" in body or not is_entered_by_seller(order))
         else _("Order changed, new total {amount}", amount=total)
     )
     changed = [
@@ -374,7 +386,8 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
         for change in body.get("changes", ())
         if "quantity" in change and change["line"] < len(order.lines)
     ]
-    items = _format_items((line, decode_decimal(line["quantity"])) for line in (*changed, *body.get("additions", ())))
+    added = _translate_deposits(body.get("additions", ()))
+    items = _format_items((line, decode_decimal(line["quantity"])) for line in (*changed, *added))
     return f"{label}: {items}" if items else label
 
 

@@ -190,10 +190,16 @@ def load_display_status(mailbox: MessageBox, thread_id: bytes, order: OrderState
     return get_display_status(order)
 
 
-def get_next_action(order: OrderState, side: OrderSide, customer: CustomerDetails) -> str:
+def get_next_action(
+    order: OrderState, side: OrderSide, customer: CustomerDetails, *, is_written_off: bool = False
+) -> str:
     """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
     if side is OrderSide.SELLER:
-        return _get_next_seller_action(order) or (ERASE_ACTION if _is_erasure_due(order, customer) else "")
+        if action := _get_next_seller_action(order):
+            return action
+        if _has_left_unpaid(order) and not is_written_off:
+            return OrderEventKind.CONFIRM_PAYMENT
+        return ERASE_ACTION if _is_erasure_due(order, customer) else ""
     if order.pending_amendment is not None:
         return OrderEventKind.ACCEPT_AMENDMENT
     if order.status is OrderStatus.QUOTED:
@@ -230,6 +236,14 @@ def _get_next_seller_action(order: OrderState) -> str:
     if invoices.list_invoices_to_credit(order):
         return OrderEventKind.CREDIT_NOTE
     return OrderEventKind.INVOICE if _is_unbilled(order) else ""
+
+
+def _has_left_unpaid(order: OrderState) -> bool:
+    """Return whether the buyer has goods that they should have paid for by then, such as a higher final weight."""
+    if order.payment_method is None or payment_status.is_settled_separately(order) or order.pending_amendment:
+        return False
+    has_goods = payment_status.have_goods_left(order) and not payment_status.is_awaiting_handover(order)
+    return has_goods and order.balance_due_minor > 0
 
 
 def _is_erasure_due(order: OrderState, customer: CustomerDetails) -> bool:
@@ -278,7 +292,7 @@ def _index_order(
     checkout_id = None if previous is None else previous.cart_id
     if side is OrderSide.BUYER and (authorization := tx.table(OrderTable).get_price_limit(thread_id)):
         checkout_id = authorization.cart_id
-    titles = [line.quoted["title"] for line in order.lines]
+    titles = [line.quoted["title"] for line in order.lines if not line.quoted.get("deposit")]
     if not titles and order.request is not None:
         titles = (
             [order.request["rfq"]["title"]] if "rfq" in order.request else [sku for sku, _ in order.request["items"]]
@@ -307,7 +321,7 @@ def _index_order(
         ", ".join(titles)[:MAX_TITLE_CHARS],
         order.total.total_minor,
         order.currency,
-        get_next_action(order, side, customer),
+        get_next_action(order, side, customer, is_written_off=is_written_off),
         tx.messages.get_first_activity_ms(thread_id) if previous is None else previous.created_at_ms,
         _get_updated_ms(mailbox, thread_id, order, side, previous),
         checkout_id,

@@ -277,14 +277,15 @@ def _write_off_missing(
     This is decided when the edit takes effect: the seller may correct the stock while it waits for consent.
     """
     thread_id = order.history[0].message.thread_id
-    if freed_milli <= 0 or get_available_quantity(tx, context, terms, sku, thread_id) != 0:
+    if freed_milli <= 0:
         return 0
-    if missing_milli := min(freed_milli, _get_edited_out_milli(order, sku)):
+    is_sold_out = get_available_quantity(tx, context, terms, sku, thread_id) == 0
+    if missing_milli := min(freed_milli, _get_edited_out_milli(order, sku, is_sold_out=is_sold_out)):
         stock_ledger.reduce_deficit(tx, context, sku, missing_milli, thread_id)
     return missing_milli
 
 
-def _get_edited_out_milli(order: OrderState, sku: str) -> int:
+def _get_edited_out_milli(order: OrderState, sku: str, *, is_sold_out: bool) -> int:
     """Return what the latest event that freed a SKU took out of the order, if it is an edit that does not restock."""
     if not any(iter_events(order, OrderEventKind.AMEND)):
         return 0
@@ -299,7 +300,7 @@ def _get_edited_out_milli(order: OrderState, sku: str) -> int:
         edit = event.body
         if event.kind is OrderEventKind.ACCEPT_AMENDMENT and before.pending_amendment is not None:
             edit = before.pending_amendment.body
-        if edit["event"] == OrderEventKind.AMEND and not edit.get("restock"):
+        if edit["event"] == OrderEventKind.AMEND and not edit.get("restock", not is_sold_out):
             removed_milli = (_sum_supplied_milli(before) - _sum_supplied_milli(after))[sku]
     return removed_milli
 

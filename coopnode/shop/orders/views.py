@@ -109,7 +109,8 @@ def build_order_view(
     offered = delivery_days.drop_closed_days(mailbox.tx, mailbox.context, order)
     quote = _build_quote(offered, limit, mailbox.context.env.now_ms())
     payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
-    if side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order):
+    is_written_off = side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order)
+    if is_written_off:
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
     joint_payment = _build_joint_payment(mailbox.tx, mailbox.context, order, catalog)
     if payment.status == "refunded" and order.returned_minor and joint_payment and joint_payment.balance_due.minor < 0:
@@ -137,7 +138,7 @@ def build_order_view(
         member=counterparty.hex(),
         member_name=catalog.get_member_name(counterparty),
         for_guest=bool(request.get("guest")),
-        next_action=str(handlers.get_next_action(order, side, customer)),
+        next_action=str(handlers.get_next_action(order, side, customer, is_written_off=is_written_off)),
         allowed_actions=_list_allowed_actions(order, side),
         currency=currency,
         needs_address=side is OrderSide.BUYER

@@ -112,6 +112,13 @@ def is_paid_in_person(order: OrderState) -> bool:
     return order.payment_method is not None and get_method_kind(order.payment_method) in (DOOR, "pickup")
 
 
+def is_settled_separately(order: OrderState) -> bool:
+    """Return whether an order is paid by invoice, on account, on the co-op's statement or through a collector."""
+    kind = get_payment_kind(order)
+    is_by_invoice = bool(order.invoices) if kind is None else kind is PaymentKind.INVOICE
+    return (is_by_invoice and not is_paid_in_person(order)) or order.is_centrally_billed or order.is_collected
+
+
 def is_awaiting_handover(order: OrderState) -> bool:
     """Return whether the buyer will pay when they get the goods, and has none yet. No transfer is asked of them."""
     if not is_paid_in_person(order) or order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED):

@@ -214,6 +214,73 @@ def test_shortage_changes_stock_only_by_what_is_missing(shop: OrderEnvironment, 
     assert context.database.read(load_quantity, context, "flour") == 1_000
 
 
+@pytest.mark.parametrize(("keep_selling", "stock_milli"), [(False, 0), (True, 41_000)])
+@pytest.mark.parametrize(
+    ("member", "answer", "totals"),
+    [
+        ("bert", "accept_amendment", [750, 650, 200]),
+        ("bert", "reject_amendment", [750, 350, 0]),
+        ("anna", "reject_amendment", [750, 350, 0]),
+    ],
+)
+def test_missing_goods_leave_the_orders_whatever_becomes_of_their_substitute(
+    shop: OrderEnvironment,
+    orders: list[str],
+    keep_selling: bool,
+    stock_milli: int,
+    member: str,
+    answer: str,
+    totals: list[int],
+) -> None:
+    with pytest.raises(InvalidInputError, match="no product"):
+        run(shop, ReportShortage, sku="flour", available=4, substitute="nonsense")
+    for available, expected in ((5, 2), (4, 1), (4, 0)):
+        result = run(
+            shop, ReportShortage, sku="flour", available=available, substitute="salt", keep_selling=keep_selling
+        )
+        assert (len(result["updated"]), result["warning"]) == (expected, None)
+    assert update(shop, "confirm-payment", orders=orders[2:]) == [], "its total is not final"
+    for order in orders[1:]:
+        shop.send_event(member, order, answer, amendment=shop.view_order("bert", order)["pending_amendment"]["id"])
+    views = [shop.view_order("bert", order) for order in orders]
+    assert [view["lines"][0]["supplied"] for view in views] == [3, 1, 0]
+    assert [view["total"]["minor"] for view in views] == totals
+    assert (views[2]["status"] == "canceled") == (answer == "reject_amendment")
+    context = shop.net["anna"].context
+    assert context.database.read(load_quantity, context, "flour") == stock_milli
+    if not keep_selling:  # Nothing is owed any more, so canceled goods go back on sale.
+        shop.send_event("bert", orders[0], "cancel")
+        assert context.database.read(load_quantity, context, "flour") == 3_000
+
+
+def test_shortage_cancels_where_the_substitute_runs_out(shop: OrderEnvironment, orders: list[str]) -> None:
+    run(shop, SetStock, sku="salt", quantity_milli=4_000)
+    result = open_offline_cli(shop.net, "anna").invoke("order", "shortage", "flour", "3", "--substitute", "salt")
+    assert "No substitute was offered" in result.stdout
+    assert [shop.view_order("bert", order)["display_status"] for order in orders[1:]] == [
+        "awaiting_approval",
+        "canceled",
+    ]
+
+
+def test_delivery_list_shows_the_balance_of_prepaid_orders(shop: OrderEnvironment) -> None:
+    run(shop, AddPaymentMethod, method={"kind": "link", "url": "https://pay.example.org/anna"})
+    limit = {"max_total_minor": 500, "currency": "EUR", "shipping_method": "pick-up"}
+    owing, paying, overpaid = (
+        shop.buy(("flour", 2), price_limit=limit, data={"payment_method": "link"}) for _ in range(3)
+    )
+    for order, amount_minor in ((owing, 446), (paying, 400), (overpaid, 662)):
+        shop.send_event("anna", order, "shipment", status="ready")
+        shop.send_event("anna", order, "confirm_payment", amount_minor=amount_minor)
+    result = run(shop, GetDeliveryList)
+    assert (result["to_collect"][0]["minor"], result["to_refund"][0]["minor"]) == (154, 162)
+    assert update(shop, "deliver-paid", orders=[paying], expected_minor=99) == []
+    assert update(shop, "deliver-paid", orders=[paying], expected_minor=100) == [paying]
+    assert set(update(shop, "deliver")) == {owing, overpaid}
+    views = [shop.view_order("anna", order) for order in (owing, paying, overpaid)]
+    assert [view["next_action"] for view in views] == ["confirm_payment", "", "refund"]
+
+
 def test_only_the_seller_cancels_without_restocking(shop: OrderEnvironment, orders: list[str]) -> None:
     shop.send_event("anna", orders[0], "cancel", lines=[[0, 1]], restock=False)
     assert update(shop, "cancel", date=FRIDAY, text="Mice", restock=False) == [orders[1]]

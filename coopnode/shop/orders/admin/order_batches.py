@@ -132,6 +132,7 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
                 "step": step,
                 "closes_old_day": "close_old_day" in form if "confirmed" in form else _is_whole_day(tx, query, rows),
                 "has_text": step in schemas.STEPS_WITH_TEXT,
+                "has_money": step in schemas.STEPS_WITH_MONEY,
                 "sales": list(iter_orders(tx, rows)),
                 "get_member_name": catalog.get_member_name,
                 "printout": form.get("printout", ""),
@@ -155,6 +156,8 @@ def _create_step_routes(admin: AdminAuth, step: BulkStep) -> Iterator[web.RouteD
             close_old_day="close_old_day" in form,
             paid_by=parse_form(UpdateOrders, {"paid_by": form.get("paid_by", "")}, action=step).paid_by,
         )
+        if form.get("expected_minor", "").isdecimal():
+            update.expected_minor = int(form["expected_minor"][:18])
         result = await admin.execute(request, update)
         list_url = URL(lists.get_list_url(_get_printout_path(form) or LIST_PATH, form)).without_query_params("orders")
         if new_date and result.updated and list_url.query.get("date"):
@@ -185,13 +188,14 @@ def _create_shortage_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         }
 
     async def submit(request: web.Request, form: Form) -> web.StreamResponse:
-        """Cancel what is missing."""
+        """Cancel what is missing, or offer a substitute for it."""
         query = await parse_order_query(admin.node, request.query)
         shortage = query.to_request(
             schemas.ReportShortage,
             available=parse_quantity_input(form.get("available", "")),
             text=form.get("text", ""),
             keep_selling="keep_selling" in form,
+            substitute=form.get("substitute", "").strip(),
         )
         list_url = URL(LIST_PATH).with_query(request.query).without_query_params("sku", "orders")
         return await _show_result(admin, request, await admin.execute(request, shortage), list_url)

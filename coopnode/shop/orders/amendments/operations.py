@@ -68,6 +68,16 @@ def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges)
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
 
 
+def offer_substitute(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges, *, keep_selling: bool) -> None:
+    """Propose to replace missing goods; see `substitutes`. Even a customer who ordered by phone has yet to agree."""
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
+    seller_automation.require_recovered(mailbox, thread_id)
+    body = {**_draft_event(mailbox, thread_id, order, changes), "shortage": True}
+    if keep_selling:  # The product is not sold out, which would otherwise keep the missing goods off sale.
+        body["restock"] = False
+    recording.send_seller_event(mailbox, order, cast("EventBody", body))
+
+
 def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> EventBody:
     with sending.checking_event():
         transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)

@@ -17,12 +17,13 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
-from coopnode.protocol.orders.events import ShipmentStatus
+from coopnode.protocol.orders.events import PaymentKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders import loading
-from coopnode.shop.orders.amendments.weights import find_ready_notice
+from coopnode.shop.orders.amendments import substitutes
+from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.exports import UTF8_BOM
 from coopnode.shop.orders.operations import select_sales
@@ -32,17 +33,18 @@ from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.status import (
-    CHECK,
-    get_method_kind,
+    get_payment_kind,
+    get_proposed_increase_minor,
     has_unconfirmed_pickup,
     is_awaiting_payment,
     is_paid_in_person,
+    is_settled_separately,
 )
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 DELIVERY_COLUMNS = (
     *("order", "status", "date", "method", "name", "street", "postcode", "city", "region", "country"),
-    *("phone", "email", "goods", "note", "to_collect", "currency"),
+    *("phone", "email", "goods", "note", "to_collect", "currency", "to_refund"),
 )
 
 
@@ -86,13 +88,17 @@ def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.Ge
     catalog = CatalogReader(tx, context)
     rows = select_sales(tx, context, request, [OrderStatus.ACCEPTED, OrderStatus.SHIPPED])
     stops = sorted(_iter_stops(tx, context, catalog, rows), key=_get_route_position)
-    totals = Counter[str]()
-    for stop in stops:
-        if stop.to_collect:
-            totals[stop.to_collect.currency] += stop.to_collect.minor
-    to_collect = [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
+    to_collect = _sum_by_currency(stop.to_collect for stop in stops)
+    to_refund = _sum_by_currency(stop.to_refund for stop in stops)
     waiting = [row.thread_id.hex() for row in _list_waiting(tx, context, request)]
-    return schemas.DeliveryList(stops, to_collect, _write_csv(stops), waiting)
+    return schemas.DeliveryList(stops, to_collect, to_refund, _write_csv(stops), waiting)
+
+
+def _sum_by_currency(amounts: Iterable[PriceSchema | None]) -> list[PriceSchema]:
+    totals = Counter[str]()
+    for amount in filter(None, amounts):
+        totals[amount.currency] += amount.minor
+    return [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
 
 
 def _list_waiting(tx: Transaction, context: NodeContext, request: OrderQuery) -> list[OrderRow]:
@@ -104,8 +110,9 @@ def iter_demand(order: OrderState) -> Iterator[tuple[int, Quantity]]:
     """Yield the number and quantity of each line of goods that an accepted or waiting order still needs."""
     if find_ready_notice(order):
         return
+    missing = substitutes.find_missing(order)
     for number, line in enumerate(order.lines):
-        quantity = line.unfulfilled if order.number else line.ordered
+        quantity = line.unfulfilled - missing.get(number, 0) if order.number else line.ordered
         if quantity > 0 and not is_deposit(line.quoted):
             yield number, quantity
 
@@ -139,18 +146,28 @@ def _iter_stops(
         if not stop.goods:
             continue
         payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
-        is_due = (is_paid_in_person(payable) or _awaits_check(payable)) and payable.balance_due_minor > 0
         # A joint payment is collected once, and where the buyer is met: not where a carrier loads the goods.
-        if is_due and not loading.get_carrier_id(order) and payable.quote_id not in charged:
+        if not is_settled_separately(payable) and not loading.get_carrier_id(order) and payable.quote_id not in charged:
             charged.add(payable.quote_id)
-            stop.to_collect = PriceSchema.from_minor(payable.balance_due_minor, payable.currency)
+            _add_balance(stop, payable)
+            stop.is_refunded_elsewhere = order.is_collected or get_payment_kind(order) is PaymentKind.STRIPE
         yield stop
 
 
-def _awaits_check(order: OrderState) -> bool:
-    """Return whether the goods wait for a check that the buyer has not reported as sent."""
-    is_by_check = order.payment_method is not None and get_method_kind(order.payment_method) == CHECK
-    return is_by_check and order.status is OrderStatus.ACCEPTED and not order.reported_paid_minor
+def _add_balance(stop: schemas.DeliveryStop, order: OrderState) -> None:
+    def to_price(amount_minor: int) -> PriceSchema | None:
+        return PriceSchema.from_minor(amount_minor, order.currency) if amount_minor > 0 else None
+
+    balance_minor = order.balance_due_minor
+    reported_minor = 0 if is_paid_in_person(order) else max(0, order.reported_paid_minor - order.paid_minor)
+    stop.reported = to_price(min(reported_minor, balance_minor))
+    stop.to_collect = to_price(balance_minor - reported_minor)
+    stop.to_refund = to_price(-balance_minor - get_proposed_increase_minor(order))
+
+
+def is_total_final(order: OrderState) -> bool:
+    """Return whether an order waits neither for a final weight nor for the answer to a proposed change."""
+    return order.pending_amendment is None and not list_unweighed_lines(order)
 
 
 def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: OrderState) -> schemas.DeliveryStop:
@@ -169,6 +186,8 @@ def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: O
         goods=list(_describe_goods(order)),
         note=loading.load_note(tx, order),
         to_collect=None,
+        is_total_final=is_total_final(order),
+        is_awaiting_payment=is_awaiting_payment(order) and not list_open_shipments(order),
     )
 
 
@@ -193,11 +212,14 @@ def _write_csv(stops: Iterable[schemas.DeliveryStop]) -> str:
     for stop in stops:
         address = stop.address or PostalAddress()
         due = stop.to_collect
+        refund = stop.to_refund
         cells = (
             *(stop.number, stop.display_status, stop.date, stop.method, stop.name),
             *(", ".join(address.street.splitlines()), address.postcode, address.city, address.region, address.country),
             *(stop.phone, stop.email, "; ".join(stop.goods), stop.note),
-            *((format_amount(due.minor, due.currency), due.currency) if due else ("", "")),
+            format_amount(due.minor, due.currency) if due else "",
+            balance.currency if (balance := due or refund) else "",
+            format_amount(refund.minor, refund.currency) if refund else "",
         )
         writer.writerow(map(escape_csv_formula, cells))
     return UTF8_BOM + output.getvalue()

@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.inputs import parse_date
 from coopnode.common.money import parse_quantity_input
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.catalog.unit_prices import get_quantity_step
+from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
 from coopnode.node.inventory.operations import change_stock
 from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
 from coopnode.node.state.context import NodeContext
@@ -26,15 +26,21 @@ from coopnode.shop.orders import loading, reservations, sending
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.batches.lists import iter_demand, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkOrder, BulkResult, BulkStep
-from coopnode.shop.orders.batches.steps import STEPS, BulkSale, announce_shortage, remove_missing, stays_on_hold
+from coopnode.shop.orders.batches.steps import (
+    MAX_REASON_BYTES,
+    STEPS,
+    BulkSale,
+    announce_shortage,
+    remove_missing,
+    stays_on_hold,
+    substitute_missing,
+)
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.operations import STATUS_FILTERS, find_order, load_order, select_sales
 from coopnode.shop.orders.rpc_schemas import OrderQuery
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.shipping import delivery_days
 
-MAX_REASON_BYTES = 500
-"""The limit of the `reason` of an event."""
 MAX_MESSAGE_BYTES = 4_000
 _MAX_WARNINGS = 5
 
@@ -59,7 +65,9 @@ def update_orders(tx: Transaction, context: NodeContext, request: schemas.Update
     bookings = {}
     for row in select_sales(tx, context, request.to_request(OrderQuery, orders=known), statuses, MAX_BULK_ORDERS):
         order = load_order(tx, row.thread_id)
-        sale = BulkSale(tx, context, row.thread_id, order, text, new_date, request.restock, request.paid_by)
+        sale = BulkSale(
+            tx, context, row.thread_id, order, text, new_date, request.restock, request.paid_by, request.expected_minor
+        )
         bookings[row.thread_id.hex()] = delivery_days.get_booking(sale.order)
         _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
     if step not in schemas.STEPS_WITH_TEXT:
@@ -85,7 +93,7 @@ def _explain_skipped_invoices(tx: Transaction, context: NodeContext, sales: list
 
 
 def report_shortage(tx: Transaction, context: NodeContext, request: schemas.ReportShortage) -> BulkResult:
-    """Cancel what cannot be supplied of a product. Repeating it changes nothing. Raises InvalidInputError."""
+    """Cancel or substitute what cannot be supplied of a product. Idempotent. Raises InvalidInputError."""
     text = _parse_text(request.text, is_reason=True)
     available = parse_quantity_input(str(request.available))
     rows = select_sales(tx, context, request, [OrderStatus.ORDERED, OrderStatus.ACCEPTED], MAX_BULK_ORDERS)
@@ -94,6 +102,8 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
         raise InvalidInputError("No open order needs '{sku}'. Check the pick list.", sku=truncate_input(request.sku))
     terms = SellerTerms(tx, context, context.member_id)
     listing = terms.get_listing(request.sku)
+    if request.substitute:
+        _check_substitute(terms, request)
     quantity_step = get_quantity_step(listing or {})
     left = available
     cuts = []
@@ -104,10 +114,11 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
                 share = quantity if quantity <= left else left // quantity_step * quantity_step
                 left -= share
                 if share < quantity:
-                    missing[number] = quantity - share
+                    # This includes goods for which a substitute is still on offer, since the cut ends that offer.
+                    missing[number] = (order.lines[number].unfulfilled or quantity) - share
         cuts.append((BulkSale(tx, context, row.thread_id, order, text), row, missing))
     result = BulkResult([], [], [])
-    if _cut_orders(cuts, result) and listing is not None and not request.keep_selling:
+    if _cut_orders(cuts, request, result) and listing is not None and not request.keep_selling:
         change = StockChange(request.sku, available=False)
         if "quantity_milli" in terms.get_stock(request.sku):
             # The shares of held orders stay in stock. What skipped and other orders need becomes a deficit.
@@ -117,21 +128,47 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
     return result
 
 
-def _cut_orders(cuts: Sequence[tuple[BulkSale, OrderRow, Mapping[int, Quantity]]], result: BulkResult) -> bool:
+def _check_substitute(terms: SellerTerms, request: schemas.ReportShortage) -> None:
+    substitute = terms.get_listing(request.substitute)
+    if substitute is None:
+        error = InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(request.substitute))
+        raise error.for_field("substitute")
+    unit = get_measure_unit(terms.get_listing(request.sku) or substitute)
+    if request.substitute == request.sku or get_measure_unit(substitute) != unit:
+        raise InvalidInputError("Choose another product that is sold in the same unit.").for_field("substitute")
+
+
+def _cut_orders(
+    cuts: Sequence[tuple[BulkSale, OrderRow, Mapping[int, Quantity]]],
+    request: schemas.ReportShortage,
+    result: BulkResult,
+) -> bool:
     """Take what is missing, by line, out of each order. Return whether any buyer now knows of a shortage."""
     if not any(missing for _sale, _row, missing in cuts):
         return False
     is_short = False
+    refusals: list[BulkOrder] = []
+    offers = BulkResult(result.updated, refusals, result.untold)
     for sale, row, missing in cuts:
+        offer = partial(substitute_missing, missing, request.substitute, keep_selling=request.keep_selling)
         if not missing:
             if not sale.order.number and not stays_on_hold(sale, missing):
                 _try_step(STEPS[BulkStep.ACCEPT], sale, row, result, must_tell=False)
-        elif _try_step(partial(remove_missing, missing), sale, row, result, must_tell=True):
+        elif (request.substitute and _try_step(offer, sale, row, offers, must_tell=True)) or _try_step(
+            partial(remove_missing, missing), sale, row, result, must_tell=True
+        ):
             is_short = True
         elif not sale.order.number:  # It is listed as skipped, but its buyer must know.
             announced = BulkResult([], [], [])
             is_short |= _try_step(announce_shortage, sale, row, announced, must_tell=True)
             result.untold.extend(announced.untold)
+    if refusals:
+        result.warning = i18n.join_sentences(
+            [
+                i18n.Message("No substitute was offered to {name}: {reason}", name=sale.buyer, reason=sale.reason)
+                for sale in refusals
+            ]
+        )
     return is_short
 
 

@@ -93,7 +93,17 @@ class DeliveryStop(Struct, kw_only=True):
     goods: list[str]
     note: str
     to_collect: PriceSchema | None
-    """What the customer pays on getting the goods."""
+    """What the customer still owes, unless it is settled separately, such as by invoice."""
+    to_refund: PriceSchema | None = None
+    """What they get back, likewise."""
+    reported: PriceSchema | None = None
+    """What they say they have sent, and is therefore left out of `to_collect`."""
+    is_total_final: bool = True
+    """False while a final weight or the answer to a proposed change is missing."""
+    is_awaiting_payment: bool = False
+    """Whether the goods stay in the shop until they are paid."""
+    is_refunded_elsewhere: bool = False
+    """Whether a refund goes through the card provider or a joint payment."""
 
 
 class DeliveryList(Struct):
@@ -102,6 +112,7 @@ class DeliveryList(Struct):
     stops: list[DeliveryStop]
     to_collect: list[PriceSchema]
     """The total in each currency."""
+    to_refund: list[PriceSchema]
     csv: str
     waiting: list[str]
     """The IDs of the matching orders that are not accepted yet."""
@@ -123,6 +134,8 @@ class BulkStep(StrEnum):
     """Orders that are picked up become ready instead."""
     READY = "ready"
     DELIVER = "deliver"
+    DELIVER_PAID = "deliver-paid"
+    """Record the balance as paid, by default in cash, and hand the goods over."""
     CONFIRM_PAYMENT = "confirm-payment"
     COMPLETE = "complete"
     INVOICE = "invoice"
@@ -138,12 +151,14 @@ class BulkStep(StrEnum):
 
 STEPS_TO_CONFIRM = frozenset(BulkStep) - {BulkStep.ACCEPT, BulkStep.SHIP, BulkStep.READY, BulkStep.DELIVER}
 """The steps before which the admin shows the orders again."""
+STEPS_WITH_MONEY = frozenset({BulkStep.DELIVER_PAID, BulkStep.CONFIRM_PAYMENT, BulkStep.REFUND})
 STEPS_WITH_TEXT = frozenset({BulkStep.COMMENT, BulkStep.MOVE, BulkStep.CANCEL, BulkStep.REMIND})
 _STEP_PERMISSIONS = {
     BulkStep.NEXT: [Permission.ORDERS_WRITE, Permission.SHIPMENTS_WRITE],
     BulkStep.SHIP: [Permission.SHIPMENTS_WRITE],
     BulkStep.READY: [Permission.SHIPMENTS_WRITE],
     BulkStep.DELIVER: [Permission.SHIPMENTS_WRITE],
+    BulkStep.DELIVER_PAID: [Permission.SHIPMENTS_WRITE, Permission.PAYMENTS_CONFIRM],
     BulkStep.RECEIVE_RETURN: [Permission.SHIPMENTS_WRITE],
     BulkStep.CONFIRM_PAYMENT: [Permission.PAYMENTS_CONFIRM],
     BulkStep.REMIND: [Permission.PAYMENTS_WRITE],
@@ -191,6 +206,8 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
     """After a move, take no more orders for the days and methods that the moved orders had."""
     paid_by: ManualMethod = ""
     """How the payments were made, if not as each order says."""
+    expected_minor: int | None = None
+    """The payment that the user saw as due. An order with another balance is skipped."""
 
     @property
     def closes_old_day(self) -> bool:
@@ -214,6 +231,8 @@ class ReportShortage(RpcRequest[BulkResult], OrderQuery, tag="order.shortage", k
     text: str = ""
     keep_selling: bool = False
     """Leave the stock as it is, instead of marking the product as sold out."""
+    substitute: str = ""
+    """The SKU to offer in the missing quantity. What is not substituted is canceled."""
 
     def list_permissions(self) -> list[Permission]:
         """It also changes the stock."""

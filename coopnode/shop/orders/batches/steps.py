@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
@@ -28,12 +29,18 @@ from coopnode.shop.orders import (
     seller_automation,
     sending,
 )
+from coopnode.shop.orders.amendments import removals
+from coopnode.shop.orders.amendments.operations import offer_substitute
+from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
-from coopnode.shop.orders.batches.lists import list_open_shipments
+from coopnode.shop.orders.batches.lists import is_total_final, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.shipping.order_days import get_delivery_day
+
+MAX_REASON_BYTES = 500
+"""The limit of the `reason` of an event."""
 
 
 class BulkSale(Struct, frozen=True):
@@ -47,6 +54,7 @@ class BulkSale(Struct, frozen=True):
     new_date: str = ""
     restock: bool = True
     paid_by: str = ""
+    expected_minor: int | None = None
 
     @property
     def buyer_locale(self) -> str:
@@ -75,6 +83,22 @@ def remove_missing(missing: Mapping[int, Quantity], sale: BulkSale) -> None:
         _accept(sale, lines=[[number, encode_decimal(quantity)] for number, quantity in rest.items()], text=reason)
     else:
         sale.send(OrderEventKind.REJECT, reason=reason)
+
+
+def substitute_missing(missing: Mapping[int, Quantity], sku: str, sale: BulkSale, *, keep_selling: bool) -> None:
+    """Propose the same quantity of the product *sku* in place of what is missing, by line."""
+    if not sale.order.number:
+        raise InvalidInputError("It was not accepted yet.")
+    current = removals.get_quantities(sale.order)
+    missing_sku = sale.order.lines[min(missing)].quoted["sku"]
+    quantity = sum(missing.values())
+    with i18n.use_locale(sale.buyer_locale):
+        notice = _("We have run short and offer a substitute. If you decline, only the missing items are canceled.")
+    changes = OrderChanges(
+        quantities=[(missing_sku, current[missing_sku] - quantity), (sku, current.get(sku, 0) + quantity)],
+        reason=f"{notice} {sale.text}".strip().encode()[:MAX_REASON_BYTES].decode(errors="ignore"),
+    )
+    offer_substitute(MessageBox(sale.tx, sale.context), sale.thread_id, changes, keep_selling=keep_selling)
 
 
 def stays_on_hold(sale: BulkSale, missing: Mapping[int, Quantity]) -> bool:
@@ -159,17 +183,36 @@ def _fulfill(sale: BulkSale, status: ShipmentStatus) -> None:
         sale.send(OrderEventKind.SHIPMENT, status=status.value)
 
 
+def _deliver_paid(sale: BulkSale) -> None:
+    _require_final_total(sale.order)
+    _confirm_payment(replace(sale, paid_by=sale.paid_by or "cash"))
+    _deliver(replace(sale, order=operations.load_order(sale.tx, sale.thread_id)))
+
+
+def _require_final_total(order: OrderState) -> None:
+    if order.pending_amendment is not None:
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    if not is_total_final(order):
+        raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
+
+
 def _confirm_payment(sale: BulkSale) -> None:
     order = sale.order
     joint = find_joint_payment(sale.tx, sale.context, order) if order.is_collected else None
-    if joint is not None and payment_status.is_paid_in_person(joint):  # the amount on the driver's list
+    if sale.expected_minor not in (None, (joint or order).balance_due_minor):
+        raise InvalidInputError("The amount due has changed. Open the order to enter what you received.")
+    is_in_person = payment_status.is_paid_in_person(joint or order)
+    if is_in_person:
+        _require_final_total(order)
+    if joint is not None and (is_in_person or sale.expected_minor is not None):  # the amount on the driver's list
         whole_cart = BulkSale(sale.tx, sale.context, joint.history[0].message.thread_id, joint)
         whole_cart.send(OrderEventKind.CONFIRM_PAYMENT, method=sale.paid_by or "cash")
         return
     due_minor = payment_status.get_amount_due_minor(order)
     if not due_minor:
         raise InvalidInputError("The customer owes nothing on this order.")
-    _refuse_card(order)
+    if not sale.paid_by:
+        _refuse_card(order)
     reported_minor = max(order.reported_paid_minor - order.paid_minor, 0)
     if reported_minor not in (0, due_minor) or due_minor != order.balance_due_minor:
         raise InvalidInputError("Another amount was reported or invoiced. Open the order to enter what you received.")
@@ -181,7 +224,7 @@ def _refund(sale: BulkSale) -> None:
     if payment_status.get_balance_minor(sale.order) >= 0:
         raise InvalidInputError("No refund is due on it.")
     _refuse_card(sale.order)
-    sale.send(OrderEventKind.REFUND)
+    sale.send(OrderEventKind.REFUND, method="" if sale.order.is_collected else sale.paid_by)
 
 
 def _refuse_card(order: OrderState) -> None:
@@ -265,6 +308,7 @@ STEPS: dict[BulkStep, Callable[[BulkSale], None]] = {
     BulkStep.SHIP: _ship,
     BulkStep.READY: _mark_ready,
     BulkStep.DELIVER: _deliver,
+    BulkStep.DELIVER_PAID: _deliver_paid,
     BulkStep.CONFIRM_PAYMENT: _confirm_payment,
     BulkStep.COMPLETE: _complete,
     BulkStep.INVOICE: _invoice,

@@ -150,6 +150,8 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
         if not labels:
             lines += [stop.phone, ", ".join(stop.goods), stop.note and f"Note: {stop.note}"]
             lines.append(f"To collect: {stop.to_collect.text}" if stop.to_collect else "")
+            lines.append(f"Reported as paid: {stop.reported.text}" if stop.reported else "")
+            lines.append(f"To pay back: {stop.to_refund.text}" if stop.to_refund else "")
         for line in (*filter(None, lines), ""):
             output.print_line(line)
     if not response.stops:
@@ -204,7 +206,7 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("step", type=click.Choice([step.value for step in schemas.BulkStep]))
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
-@click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="For confirm-payment: how they paid.")
+@click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="For payments and refunds: the method.")
 @click.option("--no-restock", is_flag=True, help="For cancel: do not put the goods back on sale.")
 @click.option(
     "--close-old-day/--keep-old-day",
@@ -238,8 +240,8 @@ def update_orders(
         raise click.UsageError("Only the step move takes --close-old-day.")
     if no_restock and step != schemas.BulkStep.CANCEL:
         raise click.UsageError("Only the step cancel takes --no-restock.")
-    if paid_by and step != schemas.BulkStep.CONFIRM_PAYMENT:
-        raise click.UsageError("Only the step confirm-payment takes --paid-by.")
+    if paid_by and step not in schemas.STEPS_WITH_MONEY:
+        raise click.UsageError("Only the steps confirm-payment, deliver-paid and refund take --paid-by.")
     if text and step not in schemas.STEPS_WITH_TEXT:
         raise click.UsageError(f"The step {step} takes no --text. Send it with comment.")
     query = _parse_query(
@@ -270,10 +272,19 @@ def update_orders(
 @click.argument("product", metavar="SKU")
 @click.argument("available")
 @click.option("--text", default="", help="Message to the buyers.")
+@click.option("--substitute", default="", metavar="SKU", help="Offer this instead. Declining cancels what is missing.")
 @click.option("--keep-selling", is_flag=True, help="Do not mark the product as sold out.")
 @_query_options
 def report_shortage(
-    state: CliContext, /, *, product: str, available: str, text: str, keep_selling: bool, **criteria: Any
+    state: CliContext,
+    /,
+    *,
+    product: str,
+    available: str,
+    text: str,
+    substitute: str,
+    keep_selling: bool,
+    **criteria: Any,
 ) -> None:
     """Give the AVAILABLE quantity of SKU to the earliest orders, cancel the rest and tell those buyers.
 
@@ -282,7 +293,12 @@ def report_shortage(
     """
     quantity = parse_quantity_input(available)
     shortage = _parse_query(criteria).to_request(
-        schemas.ReportShortage, sku=product, available=quantity, text=text, keep_selling=keep_selling
+        schemas.ReportShortage,
+        sku=product,
+        available=quantity,
+        text=text,
+        keep_selling=keep_selling,
+        substitute=substitute,
     )
     _print_result(state.execute_and_broadcast(shortage))
 
