@@ -255,20 +255,15 @@ def test_missing_goods_leave_the_orders_whatever_becomes_of_their_substitute(
 
 def test_shortage_cancels_where_the_substitute_runs_out(shop: OrderEnvironment, orders: list[str]) -> None:
     run(shop, SetStock, sku="salt", quantity_milli=4_000)
-    result = open_offline_cli(shop.net, "anna").invoke("order", "shortage", "flour", "3", "--substitute", "salt")
-    assert "No substitute was offered" in result.stdout
-    assert [shop.view_order("bert", order)["display_status"] for order in orders[1:]] == [
-        "awaiting_approval",
-        "canceled",
-    ]
+    assert "No substitute" in str(run(shop, ReportShortage, sku="flour", available=3, substitute="salt")["warning"])
+    statuses = [shop.view_order("bert", order)["display_status"] for order in orders]
+    assert statuses == ["accepted", "awaiting_approval", "canceled"]
 
 
 def test_delivery_list_shows_the_balance_of_prepaid_orders(shop: OrderEnvironment) -> None:
     run(shop, AddPaymentMethod, method={"kind": "link", "url": "https://pay.example.org/anna"})
     limit = {"max_total_minor": 500, "currency": "EUR", "shipping_method": "pick-up"}
-    owing, paying, overpaid = (
-        shop.buy(("flour", 2), price_limit=limit, data={"payment_method": "link"}) for _ in range(3)
-    )
+    owing, paying, overpaid = (shop.buy(("flour", 2), price_limit=limit | {"payment_method": "link"}) for _ in range(3))
     for order, amount_minor in ((owing, 446), (paying, 400), (overpaid, 662)):
         shop.send_event("anna", order, "shipment", status="ready")
         shop.send_event("anna", order, "confirm_payment", amount_minor=amount_minor)
