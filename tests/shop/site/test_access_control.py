@@ -89,6 +89,7 @@ ACCESS = {
     "/admin/orders/bulk": ("OMF", "OMF"),
     "/admin/orders/bulk/confirm-payment": ("OMA", "OMA"),
     "/admin/orders/bulk/credit": ("OMA", "OMA"),
+    "/admin/orders/bulk/deliver-paid": ("OM", "OM"),
     "/admin/orders/bulk/invoice": ("OMA", "OMA"),
     "/admin/orders/bulk/refund": ("OMA", "OMA"),
     "/admin/orders/bulk/remind": ("OMA", "OMA"),
