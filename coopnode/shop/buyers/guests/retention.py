@@ -1,7 +1,7 @@
 """Delete guests' order data and unused buyer accounts after their retention periods.
 
 If the seller is this node's own member, the seller's record is kept, as the law requires. Of another seller's
-accepted order, only the signed parts are kept.
+order, the signed parts are kept if a fee, a commission or collected money depends on them.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import MAX_INT64
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers.guests import emails
 from coopnode.shop.buyers.guests import hooks as guest_hooks
@@ -92,10 +93,15 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
     return sum(map(Counter, results), Counter[str]())
 
 
+def _is_settled_between_members(order: OrderState) -> bool:
+    quote = order.quote or {}
+    return order.is_collected or "commission" in quote or bool(quote.get("fee_bp"))
+
+
 def _erase_messages(tx: Transaction, thread_id: bytes) -> None:
     order = reduce_thread(load_thread(tx, thread_id))
     # The fee, a commission and collected money follow from the signed parts, also after a late payment or return.
-    if order is not None and order.number:
+    if order is not None and order.number and _is_settled_between_members(order):
         tx.messages.erase_private_parts(thread_id)
     else:
         tx.messages.delete_thread(thread_id)
