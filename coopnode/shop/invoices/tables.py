@@ -32,7 +32,9 @@ class IssuedInvoiceTable(FeatureTable):
     def find(self, number: str) -> IssuedInvoiceRow | None:
         """Return the document with a number, in any letter case."""
         return self._select_one(
-            IssuedInvoiceRow, "WHERE lower(number) = ? ORDER BY issued_ms LIMIT 1", (number.lower(),)
+            IssuedInvoiceRow,
+            "WHERE lower(number) = ? ORDER BY issued_ms, kind, number LIMIT 1",
+            (number.lower(),),
         )
 
     def list_by_number(self, number: str) -> list[IssuedInvoiceRow]:

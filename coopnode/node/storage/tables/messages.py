@@ -273,8 +273,8 @@ class MessageTable(Table):
         """Return the IDs of the messages that were stored after a time and that no recipient has acknowledged."""
         return self._list(
             bytes,
-            "SELECT DISTINCT message_id FROM outbox CROSS JOIN messages USING (message_id)"
-            " WHERE receipt IS NULL AND at_ms > ?"
+            "SELECT DISTINCT outbox.message_id FROM outbox CROSS JOIN messages"
+            " WHERE messages.message_id = outbox.message_id AND receipt IS NULL AND at_ms > ?"
             " AND NOT EXISTS (SELECT 1 FROM receipts WHERE receipts.message_id = outbox.message_id)",
             (time_ms,),
         )
