@@ -141,11 +141,8 @@ class NodeContext:
     def env(self, env: Environment) -> None:
         self.clock = BusinessClock(env)
         self._env = replace(env, now_ms=self.clock.now_ms)
-
-    @property
-    def system_env(self) -> Environment:
+        self.system_env = env
         """Like `env`, with the uncorrected clock. For consensus and catalog versions, and for comparing clocks."""
-        return self.clock.system_env
 
     @property
     def config(self) -> NodeConfig:
