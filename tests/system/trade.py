@@ -167,7 +167,8 @@ def enter_part_payment(coop: Coop, order: Order) -> None:
     seller = coop.members[order.seller]
     order_id = find_answered(seller, order)
     if not seller.call("order.show", order=order_id, side="seller")["paid"]["minor"]:
-        seller.call("order.submit_action", order=order_id, action="confirm_payment", amount_minor=PART_PAYMENT_MINOR)
+        payment = {"amount_minor": PART_PAYMENT_MINOR}
+        seller.call("order.submit_action", order=order_id, action="confirm_payment", data=payment)
         order.payment_entry_count += 1
 
 

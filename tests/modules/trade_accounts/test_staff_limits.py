@@ -16,7 +16,7 @@ from coopnode.node.runtime.audit_schemas import AuditChannel
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
-from tests.modules.trade_accounts.test_staff_orders import NAME, add_customer, enter_order, get_amount
+from tests.modules.trade_accounts.staff_orders import NAME, add_customer, enter_order, get_amount
 from tests.modules.trade_accounts.trade_environment import set_terms
 from tests.support.order_environment import FLOUR, OrderEnvironment
 from tests.support.rpc import rpc

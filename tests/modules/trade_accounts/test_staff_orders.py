@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCustomer, IssueMonthlyInvoice, SaveCustomer
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice, SaveCustomer
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder
+from coopnode.shop.orders.rpc_schemas import PreviewOrder
+from tests.modules.trade_accounts.staff_orders import NAME, ORDER, add_customer, enter_order, get_amount
 from tests.modules.trade_accounts.trade_environment import (
     DETAILS,
     create_credentials,
@@ -23,23 +22,6 @@ from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.quick
-
-NAME = "Cedar Catering"
-ORDER = {"items": [{"sku": "flour", "quantity": 4}], "account": NAME, "is_handed_over": True}
-"""For 10.00 EUR."""
-
-
-def add_customer(env: OrderEnvironment, **terms: Any) -> None:
-    env.post.execute("anna", rpc(SaveCustomer), details=DETAILS)
-    set_terms(env, NAME, **terms)
-
-
-def enter_order(env: OrderEnvironment, **fields: Any) -> Any:
-    return env.post.execute("anna", rpc(CreateOrder), **ORDER | fields)
-
-
-def get_amount(env: OrderEnvironment, name: str) -> int:
-    return int(env.net.run_operation("anna", rpc(GetCustomer), customer=NAME)["terms"][name]["minor"])
 
 
 def test_orders_for_an_added_customer_share_a_monthly_invoice(env: OrderEnvironment) -> None:
