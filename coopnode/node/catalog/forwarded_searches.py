@@ -32,6 +32,8 @@ _FACET_VALUES = dict.fromkeys(("category", "brand", "seller", "stock", "criterio
     "price": "[0-9]{1,15}-[0-9]{0,15}"
 }
 """A pattern for the values of each facet."""
+_CURSOR = re.compile("[0-9a-f.-]{0,2000}")
+"""What the API accepts. The format within is the answering node's, and links repeat it."""
 _MAX_COUNTS = {"attributes": MAX_FACET_ATTRIBUTES * MAX_FACET_VALUES}
 _Limit = Annotated[int, Meta(ge=0, le=1_000)]
 _ProductId = Annotated[int, Meta(ge=0)]
@@ -124,11 +126,12 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     if isinstance(answer, models.SearchResults) and not (
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
+        and _CURSOR.fullmatch(answer.cursor)
         and len(answer.facets) <= len(_FACET_VALUES)
         and all(map(_is_valid_facet, answer.facets))
         and all(0 <= (product.min_price_minor or 0) <= MAX_PRICE_MINOR for product in answer.products)
     ):
-        raise msgspec.ValidationError("invalid currency, facet or price")
+        raise msgspec.ValidationError("invalid currency, cursor, facet or price")
     return answer
 
 
