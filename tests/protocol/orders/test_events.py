@@ -175,7 +175,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.RECEIVE: {"lines": LINES, "shipment": 1, "text": "Hello"},
     OrderEventKind.REQUEST_RETURN: {"reason": "Wet"},
     OrderEventKind.WITHDRAW: {"acknowledged": True, "lines": LINES},
-    OrderEventKind.RECEIVE_RETURN: {"restock": False, "text": "Hello"},
+    OrderEventKind.RECEIVE_RETURN: {"keep_shipping": True, "restock": False, "text": "Hello"},
     OrderEventKind.AMEND: {
         "additions": [LINE],
         "changes": [
