@@ -68,8 +68,8 @@ from coopnode.shop.orders.schemas import CustomerInput, PostalAddress
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0
 POLL_INTERVAL_S = 0.05
-MIN_VOTING_PERIOD_MS = 6_000
-"""Minimum voting period; extended on slow machines."""
+VOTING_PERIOD_MS = DAY_MS
+"""Never waited for: a poll closes as soon as all ballots are final."""
 PROPOSAL_TITLE = "What fee on our sales should fund the network?"
 CRITERION_TITLE = "A badge for local producers"
 CRITERION_QUESTION = "Are most of the products made or grown within 50 km?"
@@ -92,13 +92,12 @@ OPEN_PROPOSAL_TEXT = "Each shop would staff it every fifth week, and sell the pr
 
 @dataclass(slots=True)
 class DemoScenario:
-    """Runs the demo on five nodes and records the duration of each step."""
+    """Runs the demo on five nodes and prints the duration of each step."""
 
     path: Path
     country: DemoCountry
     mail_server: DemoMailServer = field(default_factory=DemoMailServer)
     nodes: list[DemoNode] = field(default_factory=list)
-    timings: list[tuple[str, float]] = field(default_factory=list)
     sights: dict[str, str] = field(default_factory=dict)
     """The addresses of pages worth a visit, by what they show."""
     open_proposal: str = ""
@@ -368,26 +367,26 @@ class DemoScenario:
             f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
             proposal = self.nodes[-1].execute(
-                CreateProposal(PROPOSAL_TITLE, effect=MedianEffect("fee_bp"), window_ms=self._get_voting_period_ms())
+                CreateProposal(PROPOSAL_TITLE, effect=MedianEffect("fee_bp"), window_ms=VOTING_PERIOD_MS)
             )
             effect = SetPolicyEffect("criterion_local", self.country.reword(CRITERION_QUESTION))
             criterion = self.nodes[0].execute(
-                CreateProposal(CRITERION_TITLE, effect=effect, window_ms=self._get_voting_period_ms())
+                CreateProposal(CRITERION_TITLE, effect=effect, window_ms=VOTING_PERIOD_MS)
             )
             steward = self._get_node(ENTRY_SHOP)
             candidacy = ElectEffect("steward", [steward.member], 365 * DAY_MS)
             election = steward.execute(
-                CreateProposal("A steward for our brand", effect=candidacy, window_ms=self._get_voting_period_ms())
+                CreateProposal("A steward for our brand", effect=candidacy, window_ms=VOTING_PERIOD_MS)
             )
-            period = f"{self._get_voting_period_ms() // 1_000}s"
+            period = f"{VOTING_PERIOD_MS // 1_000}s"
             campaign = steward.execute(ProposeCampaign(cooperation.CAMPAIGN_TITLE, closes=period))
             paths = [f"/api/v1/proposals/{entry.id}" for entry in (proposal, criterion, election, campaign)]
             self._wait_for_all_nodes("nodes where the votes are open", partial(self._has_state, paths, "open"))
             for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
-                node.execute(CastBallot(proposal.id, fee_bp))
-                node.execute(CastBallot(criterion.id, "yes"))
-                node.execute(CastBallot(election.id, "1"))
-                node.execute(CastBallot(campaign.id, "yes"))
+                node.execute(CastBallot(proposal.id, fee_bp, is_final=True))
+                node.execute(CastBallot(criterion.id, "yes", is_final=True))
+                node.execute(CastBallot(election.id, "1", is_final=True))
+                node.execute(CastBallot(campaign.id, "yes", is_final=True))
             self._wait_for_all_nodes("nodes where the results are final", partial(self._has_state, paths, "enacted"))
         self._attest_local_producers()
         fees = [node.execute(GetPolicyParameter("fee_bp")) for node in self.nodes]
@@ -465,11 +464,6 @@ class DemoScenario:
         response = node.get("/api/v1/members") or {"members": []}
         return {member["member"]: member["state_root"] if member["complete"] else "" for member in response["members"]}
 
-    def _get_voting_period_ms(self) -> int:
-        # Starting the nodes and creating the co-op show how fast this machine is.
-        slowest_s = max(elapsed_s for _, elapsed_s in self.timings[:2])
-        return max(MIN_VOTING_PERIOD_MS, int(2_000 * slowest_s))
-
     def _is_replicated(self, node: DemoNode, seller: DemoNode) -> bool:
         # The seller is asked each time, since a visitor's order changes their catalog.
         return self._get_state_roots(node)[seller.member] == self._get_state_roots(seller)[seller.member]
@@ -483,7 +477,6 @@ class DemoScenario:
         started = time.monotonic()
         yield
         elapsed_s = time.monotonic() - started
-        self.timings.append((name, elapsed_s))
         output.print_line(f"{elapsed_s:6.2f} s  {name}")
 
     def _wait_for_all_nodes(self, label: str, condition: Callable[[DemoNode], bool]) -> None:

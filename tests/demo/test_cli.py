@@ -107,6 +107,7 @@ def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, p
     second = start_demo(directory, "--country", "US")
     assert second.stdout is not None
     out = "".join(takewhile(lambda line: "Ctrl-C stops all" not in line, second.stdout))
+    assert "in total" in out, wait_for_exit(second)[2]
     assert all(text in out for text in ("requester@canteen.example", "approver@canteen.example", "58.80 USD"))
     assert "Every node holds the same copy of each shop's catalog." in out
     for shop in SHOPS:
