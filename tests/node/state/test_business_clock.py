@@ -66,7 +66,8 @@ async def test_running_node_follows_two_members_until_its_clock_is_corrected(tmp
         context = anna.node.context
         await wait_until(lambda: len(anna.node.get_connections()) == 2)
         env = context.system_env
-        context.clock.system_env = replace(env, now_ms=lambda: env.now_ms() + 400 * DAY_MS)
+        # The status message must show the jump too, because that makes the members send their clocks again.
+        context.system_env = context.clock.system_env = replace(env, now_ms=lambda: env.now_ms() + 400 * DAY_MS)
         await wait_until(lambda: abs(context.env.now_ms() - env.now_ms()) < 60_000)
-        context.clock.system_env = env
+        context.system_env = context.clock.system_env = env
         assert not context.clock.is_corrected
