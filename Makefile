@@ -96,8 +96,7 @@ test-all: venv ## the tests that `make test` leaves out, including protocol cove
 
 .PHONY: test-realtime
 test-realtime: venv ## the tests that may use real timers, sockets or processes
-	$(PYTEST) $(PARALLEL) -m '$(REALTIME) and not standalone and not ($(QUICK))' $(PROTOCOL_TESTS:%=--ignore=%) \
-		-o cache_dir=.pytest_cache/$@ $(ARGS)
+	$(PYTEST) $(PARALLEL) -m '$(REALTIME) and not standalone and not ($(QUICK))' $(PROTOCOL_TESTS:%=--ignore=%) $(ARGS)
 
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
