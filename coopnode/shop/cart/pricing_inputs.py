@@ -28,6 +28,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.shop.orders.customer_accounts import CustomerContract, get_accounts
 from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holidays
@@ -102,6 +103,10 @@ class SellerTerms:
     @cached_property
     def _profile(self) -> dict[str, Any]:
         return self.read_record(PROFILE, PROFILE_KEY) or {}
+
+    def value_for_shipping(self, line: QuoteLine) -> QuoteLine:
+        """Return a line with the price at which it counts toward a shipping method's thresholds."""
+        return line
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
         """Return the seller's shipping methods."""

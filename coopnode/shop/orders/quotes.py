@@ -144,7 +144,7 @@ def compute_quote(
                     line["commission_bp"] = rate_bp
                 lines += [line, *deposit]
     commission = referral if any("commission_bp" in quoted for quoted in lines) else None
-    methods = list_shipping_methods(terms, request, lines, currency)
+    methods = list_shipping_methods(terms, request, list(map(terms.value_for_shipping, lines)), currency)
     return QuoteDraft(currency, tuple(lines), tuple(unavailable), tuple(methods), commission)
 
 

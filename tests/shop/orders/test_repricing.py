@@ -240,3 +240,17 @@ def load_before_handover(order: OrderState) -> OrderState:
     """Return the order as the seller saw it at the handover. Events that have crossed it come too late."""
     events = takewhile(lambda e: e.kind != "complete" and e.body.get("status") != "delivered", order.history)
     return reduce_order([event.message for event in events])
+
+
+@pytest.mark.parametrize("new_price_minor", [500, 1_190, 1_500, 3_000])
+def test_free_shipping_counts_the_ordered_prices(shop: OrderEnvironment, new_price_minor: int) -> None:
+    """Shipping is free from 100.00, which nine pans reach at the price for which they were ordered."""
+    small = shop.buy(("PAN", 4))
+    large = shop.buy(("PAN", 9))
+    listing = LISTINGS["PAN"] | {"currency": "EUR", "tax_bp": 1_900, "price_minor": new_price_minor}
+    run(shop, AddListing, sku="PAN", listing=listing)
+    for quantity, fee_minor in ((8, 595), (9, 0)):
+        amend(shop, small, ("PAN", quantity))
+        assert get_proposed_total(shop, small) == quantity * 1_190 + fee_minor
+    shop.send_event("bert", large, "cancel", lines=[[0, 1]])
+    assert get_proposed_total(shop, large) == 8 * 1_190 + 595

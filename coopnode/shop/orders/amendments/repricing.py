@@ -1,7 +1,8 @@
 """Evaluate quantity prices, shipping rates and minimums again when an order's quantities change.
 
 The old and the new quantities are both quoted under the seller's current terms, and only a difference between the two
-changes the order. A price that the seller has merely edited since the order was placed therefore stays as agreed.
+changes the order. A price that the seller has merely edited since the order was placed therefore stays as agreed,
+and it is that price which counts toward free shipping.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
+from fractions import Fraction
 from itertools import zip_longest
 from typing import cast
 
@@ -19,10 +21,18 @@ from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.listings import ListingRecord
-from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.decimals import PRICE_PLACES, Quantity, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
-from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping, RequestBody, select_fields
+from coopnode.protocol.orders.bodies import (
+    EventBody,
+    LineChange,
+    LinePrice,
+    QuotedShipping,
+    QuoteLine,
+    RequestBody,
+    select_fields,
+)
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import (
@@ -40,7 +50,7 @@ from coopnode.shop.orders import automatic_texts, offers, pricing, uncollected
 from coopnode.shop.orders.amendments import drafts, removals
 from coopnode.shop.orders.amendments.removals import Quantities, RemovedGoods
 from coopnode.shop.orders.amendments.removals import get_quantities as get_quantities  # re-exported
-from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
+from coopnode.shop.orders.quotes import QuoteDraft, convert_line, is_physical, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
 from coopnode.shop.payments.status import is_awaiting_payment
 from coopnode.shop.taxes.held_orders import require_tax
@@ -54,6 +64,8 @@ class _AmendmentTerms(SellerTerms):
 
     def __init__(self, mailbox: MessageBox, order: OrderState) -> None:
         super().__init__(mailbox.tx, mailbox.context, mailbox.context.member_id)
+        self.price_factors: dict[str, Fraction] = {}
+        """By SKU, the order's price divided by today's. A ratio holds both before and after the buyer's taxes."""
         self._ordered = {
             line.quoted["sku"]: {
                 **line.quoted,
@@ -69,6 +81,10 @@ class _AmendmentTerms(SellerTerms):
         if listing is None or "price_minor" not in listing:
             listing = cast("ListingRecord | None", self._ordered.get(sku))
         return listing and listing | {"min_quantity": 0, "quantity_step": "0.001"}
+
+    def value_for_shipping(self, line: QuoteLine) -> QuoteLine:
+        price_minor = Fraction(line["unit_price_minor"]) * self.price_factors.get(line["sku"], 1)
+        return line | {"unit_price_minor": encode_decimal(round_to_places(price_minor, PRICE_PLACES))}
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
         return tuple(
@@ -131,7 +147,7 @@ def _costs_more_to_ship(mailbox: MessageBox, order: OrderState, increases: Quant
     """Return whether higher quantities would raise the shipping rate even if the seller had taken nothing out."""
     counted = dict(removals.add(get_quantities(order), removals.find_removed_goods(order).by_seller))
     increased = counted | {sku: max(quantity, counted.get(sku, 0)) for sku, quantity in increases.items()}
-    old, new = (_find_method(order, _quote(mailbox, order, quantities)) for quantities in (counted, increased))
+    old, new = (_quote_shipping(mailbox, order, quantities) for quantities in (counted, increased))
     return old is not None and new is not None and new["fee_minor"] > old["fee_minor"]
 
 
@@ -455,9 +471,9 @@ def _reprice(
         if has_same_base and not (is_higher and (has_grown or not can_raise)):
             allowance = select_fields(get_price(line.quoted), *drafts.DISCOUNT_FIELDS)
             prices[number] = get_price(new) | allowance
+    old_method = _quote_shipping(mailbox, draft, before)
     draft = _keep_percentage(codes.find_order_terms(mailbox.tx, draft), draft, drafts.set_prices(draft, prices))
-    old_method = _find_method(draft, old_quote)
-    new_method = _find_method(draft, new_quote)
+    new_method = _quote_shipping(mailbox, draft, after)
     if old_method is None or new_method is None or old_method["fee_minor"] == new_method["fee_minor"]:
         return draft
     repriced = drafts.set_shipping_fee(draft, new_method)
@@ -466,12 +482,34 @@ def _reprice(
     return repriced if may_rise or repriced.total.total_minor <= draft.total.total_minor else draft
 
 
-def _quote(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> QuoteDraft:
+def _quote_shipping(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> QuotedShipping | None:
+    """Return the order's shipping method with its fee for these quantities, valued at the order's own prices."""
+    if (order.shipping_method or {})["kind"] != ShippingKind.SHIP:
+        return order.shipping_method
+    quote = _quote(mailbox, order, quantities)
+    agreed = {line.quoted["sku"]: line.quoted for line in order.lines if not is_deposit(line.quoted)}
+    factors = {}
+    for line in filter(is_physical, quote.lines):
+        own = agreed.get(line["sku"], line)
+        current_minor = _get_unit_price_minor(convert_line(line, tax_included=is_tax_included(own)))
+        if current_minor not in (0, _get_unit_price_minor(own)):
+            factors[line["sku"]] = _get_unit_price_minor(own) / current_minor
+    return _find_method(order, _quote(mailbox, order, quantities, factors) if factors else quote)
+
+
+def _get_unit_price_minor(line: QuoteLine) -> Fraction:
+    return Fraction(line["unit_price_minor"]) / line.get("base_quantity", 1)
+
+
+def _quote(
+    mailbox: MessageBox, order: OrderState, quantities: Quantities, price_factors: dict[str, Fraction] | None = None
+) -> QuoteDraft:
     items = [[sku, encode_decimal(quantity)] for sku, quantity in quantities.items() if quantity]
     request: RequestBody = {**(order.request or {}), "items": items}
     if (order.shipping_method or {})["kind"] != ShippingKind.SHIP:
         request["requires_shipping"] = False
     terms = _AmendmentTerms(mailbox, order)
+    terms.price_factors = price_factors or {}
     return pricing.price_request(mailbox.tx, mailbox.context, terms, replace(order, request=request), lambda _: None)
 
 
