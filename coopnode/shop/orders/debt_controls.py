@@ -1,4 +1,4 @@
-"""Keep staff who do not handle payments from granting credit or forgiving a debt through an order.
+"""Keep staff who do not handle payments from granting credit, forgiving a debt or hiding takings.
 
 The checks compare an order before and after an action, so they hold for any action that has such an effect.
 """
@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 from coopnode.common.authors import is_permitted
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, to_date, to_entered_date
 from coopnode.common.permissions import Permission
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
@@ -61,6 +61,19 @@ def checking_debt(tx: Transaction, context: NodeContext, thread_id: bytes) -> It
                 "Ask an owner or a manager. An API token needs the scope payments:write."
             )
         )
+    if _is_payment_backdated(context, before, after):
+        raise DebtControlError(Message("Only an owner or a manager can record a payment for an earlier day."))
+
+
+def _is_payment_backdated(context: NodeContext, before: OrderState, after: OrderState) -> bool:
+    """Return whether money was entered for a past day, whose takings have been counted without it."""
+    zone = context.config.zone
+    entered = after.history[len(before.history) :][:1]  # Automatic events follow, such as the use of prepaid credit.
+    return any(
+        to_entered_date(event.body["paid_ms"], zone) < to_date(event.message.sent_at_ms, zone)
+        for event in entered
+        if event.kind is OrderEventKind.CONFIRM_PAYMENT and "paid_ms" in event.body
+    )
 
 
 def _is_agreed_change(before: OrderState, after: OrderState) -> bool:

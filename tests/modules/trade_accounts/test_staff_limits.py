@@ -13,6 +13,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.actors import Actor
 from coopnode.node.runtime.audit_schemas import AuditChannel
+from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
@@ -99,3 +100,16 @@ def test_packer_lowers_a_debt_only_by_counted_goods_or_empties(env: OrderEnviron
     act(env, order, "receive_return", lines=[[0, 1]])
     act(env, order, "receive_return", lines=[[1, 1]], restock=False)
     act(env, order, "receive_return", Role.MANAGER, lines=[[0, 1]], restock=False)
+
+
+def test_only_a_manager_backdates_a_payment_and_nobody_by_a_year(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    order = enter_order(env)["id"]
+    now_ms = env.net["anna"].context.env.now_ms()
+    with pytest.raises(InvalidInputError, match="for an earlier day"):
+        act(env, order, "confirm_payment", Role.CASHIER, paid_ms=now_ms - DAY_MS)
+    with pytest.raises(InvalidInputError, match="Check the year"):
+        act(env, order, "confirm_payment", Role.MANAGER, paid_ms=now_ms - 365 * DAY_MS)
+    act(env, order, "confirm_payment", Role.CASHIER, amount_minor=100, paid_ms=now_ms)
+    act(env, order, "confirm_payment", Role.MANAGER, paid_ms=now_ms - DAY_MS)
+    assert get_amount(env, "balance") == 0
