@@ -98,7 +98,7 @@ class RollingUpgrade:
         """Switch the rules during a secret poll of which the holdout is a trustee, or just as it is counted."""
         self._coop.log(f"the rules change without {self._holdout}")
         votes.pass_change(self._coop, f"rules_version={NEXT_RULES}", self._voters)
-        assert self._holdout.list_alerts() == {"upgrade_needed"}
+        self._clock.wait_for(lambda: self._holdout.list_alerts() == {"upgrade_needed"}, "the request to upgrade")
         poll = votes.propose(self._coop, self._voters, "Across the activation", "--secret")
         votes.start_secret_vote(self._coop, poll)
         late = self._upgraders[: self._rng.randrange(3)]

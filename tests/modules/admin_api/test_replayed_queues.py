@@ -113,6 +113,8 @@ async def test_late_count_is_refused_after_an_undated_movement(market: OrderEnvi
         for number, kind in enumerate(("counter sale", "return", "shipment", "waste")):
             queue = [Step(kind, 2, is_dated=False), Step("count", 78)]
             assert await send_queue(market, shop, f"undated{number}", queue, [0, 1]) is None, kind
+        totals = [Step("total", 12, is_dated=False), Step("total", 70)]
+        assert await send_queue(market, shop, "totals", totals, [0, 1]) == (70, 20), "a count replaces a count"
 
 
 async def test_count_does_not_include_what_others_did_after_it(market: OrderEnvironment) -> None:
