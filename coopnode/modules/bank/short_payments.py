@@ -16,7 +16,7 @@ from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -157,12 +157,9 @@ def settle_sale(mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, 
     if missing_minor := order.balance_due_minor - discount_minor:
         service.allocate(mailbox, row, thread_id, order, missing_minor)
     if discount_minor:
-        # The price fell on the day of the payment, which an automatic credit note would not state.
-        mailbox.paused_threads.add(thread_id)
-        send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor))
+        booked_ms = service.get_booked_ms(mailbox.context, row)
+        send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor), booked_ms)
         for invoice in list_invoices_to_credit(load_sale(mailbox.tx, mailbox.context, thread_id)):
-            fields = {"invoice": invoice.number, "booked_ms": service.get_booked_ms(mailbox.context, row)}
+            fields = {"invoice": invoice.number}
             send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
-        mailbox.paused_threads.remove(thread_id)
-        mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
     mailbox.tx.table(BankTransactionTable).set_outcome(row.id, thread_id, service.SETTLED)

@@ -21,7 +21,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
-from coopnode.shop.ledger.entries import LedgerEntry, add_up
+from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry, add_up
 from coopnode.shop.ledger.periods import apply_closings, describe_late_booking
 from coopnode.shop.orders import hooks as order_hooks
 
@@ -126,7 +126,9 @@ def explain_late_booking(tx: Transaction, context: NodeContext, day: date, recor
 
 def compute_digest(entries: Iterable[LedgerEntry], ordinal: int) -> bytes:
     """Hash the IDs of the sales' entries up to a day."""
-    ids = sorted({entry.id for entry in entries if entry.is_sale and entry.day.toordinal() <= ordinal})
+    # Release 0.3 made its digests without cutoffs.
+    sales = (entry for entry in entries if entry.is_sale and entry.type != CUTOFF)
+    ids = sorted({entry.id for entry in sales if entry.day.toordinal() <= ordinal})
     return hashlib.sha256(f"{ordinal} {' '.join(ids)}".encode()).digest()[:4]
 
 

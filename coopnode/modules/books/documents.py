@@ -16,7 +16,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.invoices.models import DocumentFormat
 from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
-from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
 from coopnode.shop.ledger.exports import LedgerExport, write_list
 from coopnode.shop.ledger.periods import DateRange
 
@@ -38,7 +38,7 @@ def write_zip(
 
     Adds a warning for each document that is gone.
     """
-    booked = [entry for entry in sales.period.select(entries) if entry.number]
+    booked = [entry for entry in sales.period.select(entries) if entry.number and entry.type != CUTOFF]
     documents = list(_iter_bills(tx, context, booked, is_coop=is_coop))
     documents += () if is_coop else _iter_order_documents(tx, context, booked, sales.period)
     with ZipFile(output := io.BytesIO(), "w") as archive:

@@ -10,7 +10,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from coopnode.common.i18n import to_date, to_entered_date
-from coopnode.modules.books import adjustments, bills, order_entries, tax_dates
+from coopnode.modules.books import adjustments, bills, cutoffs, order_entries, tax_dates
 from coopnode.modules.books.closings import ClosedPeriods
 from coopnode.modules.books.tables import BookTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -23,7 +23,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.shop.ledger import hooks, taxes
 from coopnode.shop.ledger.accounts import Account
-from coopnode.shop.ledger.entries import LedgerEntry
+from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
 from coopnode.shop.ledger.postings import sum_postings
 from coopnode.shop.ledger.saved_entries import iter_saved_entries
 from coopnode.shop.orders import customer_accounts, loading
@@ -130,7 +130,9 @@ class ShopBooks:
         else:
             invoiced = delivered
         name_rates = partial(self._name_bare_rates, order, closed)
-        entries = self._book(name_rates(invoiced))
+        moved = list(cutoffs.iter_cutoffs(order, base, delivered, self._zone, self.country))
+        moved += (entry - entry for entry in closed if entry.type == CUTOFF)  # undoes what no longer applies
+        entries = self._book(name_rates(invoiced + moved))
         if base.is_purchase:
             entries += self._book(self._iter_accrued_purchases(order, base, closed))
         else:

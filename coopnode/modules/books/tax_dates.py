@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import date, tzinfo
 from itertools import takewhile
@@ -29,6 +29,8 @@ _CORRECTIONS = (
     *(OrderEventKind.CANCEL, OrderEventKind.WITHDRAW),
 )
 _DATED_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE, OrderEventKind.RECEIVE_RETURN)
+_UNSENT = b""
+"""The message ID of an invoice that is only computed, and so is not in the history."""
 _TAXED_ON_DELIVERY = frozenset({*EU_COUNTRIES, "US"})
 """Directive 2006/112/EC, Article 63, and the sale under a sales tax. Elsewhere, an earlier invoice sets the date."""
 
@@ -43,6 +45,42 @@ class DatedQuantity(NamedTuple):
     """False for goods that are invoiced and await delivery. They count as of now, so no past month has them."""
 
 
+class SupplyQueue:
+    """The supplied goods that no invoice has, at one point of an order's history.
+
+    Invoices and returns use up deliveries, oldest first. A credit note makes its quantities available again from
+    its own date, so that an invoice which replaces another is booked together with the credit note.
+    """
+
+    def __init__(self, order: OrderState, zone: tzinfo) -> None:
+        self.supplies = list(_iter_supplies(order, zone))
+        self._invoices = {invoice.message_id: invoice for invoice in order.invoices}
+        self._available = defaultdict[int, deque[DatedQuantity]](deque)
+        credited = (
+            DatedQuantity(get_credit_ms(order, note), *row) for note in order.credit_notes for row in note.lines
+        )
+        for part in sorted((*self.supplies, *credited)):
+            self._available[part.line].append(part)
+
+    def apply(self, event: OrderEvent, now_ms: int = 0) -> list[DatedQuantity]:
+        """Remove and return what the next valid event uses up."""
+        if event.kind is OrderEventKind.INVOICE:
+            return self.take(self._invoices[event.message.message_id].lines, now_ms)
+        if event.kind is OrderEventKind.RECEIVE_RETURN:
+            return self.take(((line, decode_decimal(quantity)) for line, quantity in event.body["lines"]), now_ms)
+        return []
+
+    def take(self, rows: Iterable[tuple[int, Quantity]], now_ms: int = 0) -> list[DatedQuantity]:
+        """Remove and return quantities of lines. What the queue lacks is dated *now_ms*, and is not final."""
+        wanted = (DatedQuantity(now_ms, *row, is_final=False) for row in rows)
+        return [part for row in wanted for part in _use_up(self._available[row.line], row)]
+
+    def peek(self, line: int, quantity: Quantity) -> list[DatedQuantity]:
+        """Return up to this quantity of a line's oldest goods."""
+        wanted = DatedQuantity(0, line, max(0, quantity), is_final=False)
+        return [part for part in _use_up(self._available[line].copy(), wanted) if part.is_final]
+
+
 def is_taxed_on_invoice(order: OrderState) -> bool:
     """Return whether an invoice before the delivery sets the tax date."""
     return any(row.body.get("seller", {}).get("country") not in _TAXED_ON_DELIVERY for row in order.invoices)
@@ -53,34 +91,26 @@ def date_documents(
 ) -> dict[bytes, list[DatedQuantity]]:
     """Return the dated quantities of each invoice and credit note, by its message ID. None has an empty list.
 
-    Invoices and returns use up deliveries, oldest first. A credit note makes its quantities available again from
-    its own date, so that an invoice which replaces another is booked together with the credit note.
     With *by_invoice*, nothing is dated after its invoice.
     """
-    supplies = list(_iter_supplies(order, zone))
-    credit_times = {note.message_id: _get_credit_ms(order, note) for note in order.credit_notes}
-    credited = (DatedQuantity(credit_times[note.message_id], *row) for note in order.credit_notes for row in note.lines)
-    available = defaultdict[int, deque[DatedQuantity]](deque)
-    for part in sorted((*supplies, *credited)):
-        available[part.line].append(part)
+    queue = SupplyQueue(order, zone)
     documents = {issued.message_id: issued for issued in (*order.invoices, *order.credit_notes)}
     by_number: dict[str, list[DatedQuantity]] = {}
     latest_ms = 0
+    fee_credit_ms = 0
     for event in status.iter_events(order, *_DATED_EVENTS):
+        parts = queue.apply(event, now_ms)
         issued = documents.get(event.message.message_id)
         if issued is None:
-            for line, quantity in event.body.get("lines", ()):
-                _use_up(available[line], DatedQuantity(now_ms, line, decode_decimal(quantity)))
             continue
         if issued.credited_invoice:
-            parts = [
-                DatedQuantity(max(credit_times[issued.message_id], min(by_number[issued.credited_invoice]).at_ms), 0, 0)
-            ]
+            invoiced_ms = min(by_number[issued.credited_invoice]).at_ms
+            parts = [DatedQuantity(max(get_credit_ms(order, issued), invoiced_ms), 0, 0)]
+            if issued.includes_shipping:
+                fee_credit_ms = parts[0].at_ms
         else:
-            wanted = (DatedQuantity(now_ms, *row, is_final=False) for row in issued.lines)
-            parts = [part for row in wanted for part in _use_up(available[row.line], row)]
-            # An invoice for shipping alone goes with the document before it.
-            parts = parts or [DatedQuantity(latest_ms or issued.issued_ms, 0, 0)]
+            # An invoice for shipping alone goes with the credit note that it replaces, or the document before it.
+            parts = parts or [DatedQuantity(fee_credit_ms or latest_ms or issued.issued_ms, 0, 0)]
             if by_invoice:
                 parts = [part._replace(at_ms=min(part.at_ms, issued.issued_ms)) for part in parts]
         by_number[issued.number] = parts
@@ -92,26 +122,65 @@ def find_missing_document(
     order: OrderState, last_day: date, zone: tzinfo, now_ms: int
 ) -> tuple[OrderEventKind, Json] | None:
     """Return the kind and fields of the next document for what happened by a day."""
-    if invoices.list_invoices_to_credit(order):
-        causes = status.iter_events(order, *_CORRECTIONS)
-        at_ms = min(now_ms, max((event.message.sent_at_ms for event in causes), default=now_ms))
-        return (OrderEventKind.CREDIT_NOTE, {"booked_ms": at_ms}) if to_date(at_ms, zone) <= last_day else None
+    if outdated := invoices.list_invoices_to_credit(order):
+        times_ms = [min(now_ms, get_correction_ms(order, event)) for event in _iter_uncredited(order, outdated)]
+        if to_date(min(times_ms, default=now_ms), zone) <= last_day:
+            return OrderEventKind.CREDIT_NOTE, {"booked_ms": max(times_ms, default=now_ms)}
     has_fee = invoices.can_invoice_shipping(order)
-    has_goods = any(line.uninvoiced for line in order.lines)
+    has_goods = any(line.uninvoiced > 0 for line in order.lines)
     if not (has_goods or has_fee):
         return None
     if status.is_invoiced_monthly(order):  # not yet due for this month
         last_day = min(last_day, to_date(now_ms, zone).replace(day=1) - ONE_DAY)
-    supplies = [part for part in _iter_supplies(order, zone) if to_date(part.at_ms, zone) <= last_day]
-    quantities = [-line.returned - line.invoiced for line in order.lines]
-    for part in supplies:
-        quantities[part.line] += part.quantity
-    rows = issuing.encode_lines({n: min(quantities[n], line.uninvoiced) for n, line in enumerate(order.lines)})
-    if not supplies or (has_goods and not rows):
+    queue = _replay_queue(order, zone)
+    parts = [part for part in _iter_billable(order, queue) if to_date(part.at_ms, zone) <= last_day]
+    if not queue.supplies or (has_goods and not parts):
         return None
-    at_ms = max([max(supplies).at_ms, *(_get_credit_ms(order, note) for note in order.credit_notes)])
-    fields: Json = {"booked_ms": at_ms, "includes_shipping": has_fee, **({"lines": rows} if rows else {})}
-    return (OrderEventKind.INVOICE, fields) if to_date(at_ms, zone) <= last_day else None
+    fee_ms = get_fee_ms(order, queue, order.credit_notes)
+    has_fee = has_fee and to_date(fee_ms, zone) <= last_day
+    if not (parts or has_fee):
+        return None
+    return OrderEventKind.INVOICE, _build_invoice_fields(parts, fee_ms if has_fee else None)
+
+
+def _iter_uncredited(order: OrderState, outdated: Sequence[OrderInvoice]) -> Iterator[OrderEvent]:
+    """Yield the corrections since any of these invoices was issued or last credited in full, newest first."""
+    numbers = {invoice.number for invoice in outdated}
+    documents = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
+    for event in reversed(list(status.iter_events(order, *documents, *_CORRECTIONS))):
+        if event.kind is OrderEventKind.INVOICE:
+            numbers.discard(event.body["number"])
+        elif event.kind is OrderEventKind.CREDIT_NOTE and "lines" not in event.body:
+            numbers.discard(event.body["invoice"])
+        elif event.kind in _CORRECTIONS and numbers:
+            yield event
+
+
+def _replay_queue(order: OrderState, zone: tzinfo) -> SupplyQueue:
+    queue = SupplyQueue(order, zone)
+    for event in status.iter_events(order, *_DATED_EVENTS):
+        queue.apply(event)
+    for invoice in order.invoices:
+        if invoice.message_id == _UNSENT:
+            queue.take(invoice.lines)
+    return queue
+
+
+def _iter_billable(order: OrderState, queue: SupplyQueue) -> Iterator[DatedQuantity]:
+    """Yield the supplied goods that are on no invoice. Voiding an invoice makes no goods due that have yet to leave."""
+    for number, line in enumerate(order.lines):
+        supplied = sum(part.quantity for part in queue.supplies if part.line == number)
+        yield from queue.peek(number, min(line.uninvoiced, supplied - line.returned - line.invoiced))
+
+
+def _build_invoice_fields(parts: Sequence[DatedQuantity], fee_ms: int | None) -> Json:
+    """Return the fields of an invoice for some goods, and for the shipping fee if that has a date."""
+    quantities = defaultdict[int, Quantity](int)
+    for part in parts:
+        quantities[part.line] += part.quantity
+    booked_ms = max([fee_ms or 0, *(part.at_ms for part in parts)])
+    fields: Json = {"booked_ms": booked_ms, "includes_shipping": fee_ms is not None}
+    return fields | {"lines": issuing.encode_lines(quantities)} if parts else fields
 
 
 def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tuple[int, OrderTotal]]:
@@ -122,7 +191,7 @@ def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tu
                 number = f"\0{month}"  # No real invoice has it.
                 body = {**fields, "event": OrderEventKind.INVOICE.value, "number": number, "issued_ms": now_ms}
                 with suppress(ProtocolError):
-                    order = invoices.apply_invoice(order, cast(EventBody, body), b"")
+                    order = invoices.apply_invoice(order, cast(EventBody, body), _UNSENT)
                     yield fields["booked_ms"], order.invoices[-1].total
 
 
@@ -139,11 +208,28 @@ def _use_up(available: deque[DatedQuantity], wanted: DatedQuantity) -> list[Date
     return parts
 
 
-def _get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
+def get_fee_ms(order: OrderState, queue: SupplyQueue, notes: Iterable[OrderInvoice]) -> int:
+    """Return the date of a shipping fee that is invoiced after these credit notes. Some goods must be supplied."""
+    credits_ms = (get_credit_ms(order, note) for note in notes if note.includes_shipping)
+    return max([min(queue.supplies).at_ms, *credits_ms])
+
+
+def get_correction_ms(order: OrderState, event: OrderEvent) -> int:
+    """Return when goods came back or a price changed. A discount for a payment or refund has the date of that."""
+    if event.kind is OrderEventKind.AMEND:
+        # Release 0.3 states the date only in the credit note that follows.
+        following = order.history[order.history.index(event) + 1 :][:1]
+        for source in (event, *(row for row in following if row.kind is OrderEventKind.CREDIT_NOTE)):
+            if isinstance(stated_ms := source.body.get("booked_ms"), int):
+                return status.clamp_event_ms(order, event, stated_ms)
+    return event.message.sent_at_ms
+
+
+def get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
     """Return when the goods came back or the price fell. A note that voids an invoice has no such cause."""
     events = status.iter_events(order, OrderEventKind.CREDIT_NOTE, *_CORRECTIONS)
     earlier = takewhile(lambda event: event.message.message_id != note.message_id, events)
-    causes_ms = [event.message.sent_at_ms for event in earlier if event.kind in _CORRECTIONS]
+    causes_ms = [get_correction_ms(order, event) for event in earlier if event.kind in _CORRECTIONS]
     stated_ms: int = min(note.issued_ms, note.body.get("booked_ms", note.issued_ms))
     return min(stated_ms, causes_ms[-1]) if causes_ms and "lines" not in note.body else stated_ms
 

@@ -14,6 +14,8 @@ from coopnode.protocol.orders.totals import TaxSubtotal
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.jurisdictions import BookedTax, assign_tax
 
+CUTOFF = "cutoff"
+"""The type of an entry that moves an amount of an order's documents to another month. It has the order's number."""
 _AMOUNTS = ("net_minor", "tax_minor", "rounding_minor", "paid_minor", "deposit_minor")
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import to_entered_ms
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -120,6 +121,8 @@ def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str,
     """
     with suppress(ProtocolError):  # sending the refund reports it
         if (amendment := drafts.build_refund_discount(order, refund)) is not None:
+            if isinstance(paid_ms := refund.get("paid_ms"), int):
+                amendment["booked_ms"] = to_entered_ms(paid_ms, mailbox.context.config.zone)
             send_seller_event(mailbox, order, amendment)
 
 

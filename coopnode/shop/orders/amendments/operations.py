@@ -55,13 +55,16 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges) -> None:
-    """Like `amend_order`, as part of another action."""
+def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges, booked_ms: int | None = None) -> None:
+    """Like `amend_order`, as part of another action. *booked_ms* gives it an earlier date in the books."""
     tx = mailbox.tx
     context = mailbox.context
     order = recording.load_sale(tx, context, thread_id)
     seller_automation.require_recovered(mailbox, thread_id)
-    recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, changes))
+    body = _draft_event(mailbox, thread_id, order, changes)
+    if booked_ms is not None:
+        body["booked_ms"] = booked_ms
+    recording.send_seller_event(mailbox, order, body)
     if is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": pending.message_id.hex()}

@@ -1,0 +1,107 @@
+"""A month's sales are what happened in it, whenever the invoices and credit notes are issued."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_date_ms
+from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from tests.modules.books.bookkeeping import complete, export, open_shop, report, sell_for_cash, set_time
+from tests.shop.orders.amending import amend
+from tests.support.order_environment import OrderEnvironment, run
+from tests.support.rpc import rpc
+
+MONTHS = ("2027-03", "2027-04", "2027-05")
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    yield (shop := open_shop(tmp_path))
+    shop.net.close()
+
+
+def get_gross_minor(env: OrderEnvironment, month: str) -> int:
+    return sum(row[-1] for row in report(env, "sales", month))
+
+
+def close(env: OrderEnvironment, month: str) -> None:
+    complete(env, month)
+    run(env, CloseBooks, period=month)
+
+
+@pytest.mark.parametrize("is_invoiced", [False, True])
+@pytest.mark.parametrize(("returned", "april_net_minor"), [(1, -1_000), (10, -10_500)])
+def test_return_in_the_next_month_changes_nothing_in_this_one(
+    env: OrderEnvironment, is_invoiced: bool, returned: int, april_net_minor: int
+) -> None:
+    order = env.buy(("PAN", 20))
+    env.send_event("anna", order, "shipment")
+    if is_invoiced:
+        env.send_event("anna", order, "invoice")
+    env.send_event("anna", order, "receive_return", lines=[[0, 10]])
+    set_time(env, "2027-04-04T10:00Z")
+    env.send_event("anna", order, "receive_return", lines=[[0, returned]])
+    close(env, "2027-03")
+    assert report(env, "tax") == [("DE", "S", "19", 10_500, 1_995)]
+    assert report(env, "balance") == [("EUR", 12_495)]
+    assert report(env, "tax", "2027-04") == [("DE", "S", "19", april_net_minor, april_net_minor * 19 // 100)]
+    assert b"warnings.txt" not in export(env, "zip")
+
+
+def test_buyer_books_the_cost_in_the_same_months_and_deducts_tax_with_the_invoice(env: OrderEnvironment) -> None:
+    env.post.execute("bert", rpc(SetInvoiceSettings), country="DE")
+    order = env.buy(("PAN", 20))
+    env.send_event("anna", order, "shipment")
+    set_time(env, "2027-04-04T10:00Z")
+    env.send_event("anna", order, "receive_return", lines=[[0, 8]])
+    complete(env)
+    tables = [env.post.execute("bert", rpc(GetBookReport), period=month)["tables"] for month in MONTHS[:2]]
+    amounts = [table["purchases"]["rows"][0]["amounts"] for table in tables]
+    assert [(net["minor"], input_tax["minor"]) for net, *_, input_tax in amounts] == [(20_500, 0), (-8_000, 2_375)]
+
+
+def test_goodwill_is_booked_on_the_day_of_its_refund(env: OrderEnvironment) -> None:
+    order = sell_for_cash(env)
+    set_time(env, "2027-05-03T10:00Z")
+    env.send_event("anna", order, "refund", amount_minor=1_000, paid_ms=parse_date_ms("2027-04-20"))
+    assert [get_gross_minor(env, month) for month in MONTHS] == [3_450, -1_000, 0]
+
+
+@pytest.mark.parametrize("seed", [*range(8), 14, 69])
+def test_any_history_is_booked_as_it_happened(env: OrderEnvironment, seed: int) -> None:
+    """After the delivery, each month's sales are the change in the order's total."""
+    random = Random(seed)
+    order = env.buy(("PAN", 20), ("FLOUR", 20))
+    env.send_event("anna", order, "shipment")
+    totals_minor = [0]
+    for index, month in enumerate(MONTHS):
+        set_time(env, f"{month}-10T10:00Z")
+        for action in random.choices(("return", "discount", "fee", "invoice", "credit_note", "close"), k=4):
+            if action == "return":
+                env.send_event("anna", order, "receive_return", lines=[[random.randrange(2), random.randint(1, 2)]])
+            elif action == "discount":
+                amend(env, order, discount_minor=1_000)
+            elif action == "close":
+                for earlier in MONTHS[:index]:
+                    close(env, earlier)
+            else:
+                with suppress(InvalidInputError):  # There may be nothing to change or to issue.
+                    if action == "fee":
+                        amend(env, order, shipping_fee_minor=400 - 200 * index)
+                    else:
+                        env.send_event("anna", order, action)
+        totals_minor.append(env.view_order("anna", order)["total"]["minor"])
+    set_time(env, "2027-06-10T10:00Z")
+    booked_minor = 0
+    for month, total_minor in zip(MONTHS, totals_minor[1:], strict=True):
+        close(env, month)
+        booked_minor += get_gross_minor(env, month)
+        assert booked_minor == pytest.approx(total_minor, abs=2), month  # Discounts are rounded for each part.
+    assert booked_minor == totals_minor[-1]
