@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from datetime import date
 from typing import Any, cast
 
 import msgspec
@@ -89,8 +88,6 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
 """Events that a user can send as they are. The others are automatic or have an operation of their own."""
 
 
-MAX_PREPAYMENT_DAYS = 300
-"""Money can arrive before its order is entered. A date that is earlier than this has a mistyped year."""
 _PAYMENT_EVENTS = (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "all": (),
@@ -645,22 +642,15 @@ def _check_payment_id(order: OrderState, fields: Mapping[str, Any]) -> None:
         raise InvalidInputError("Payment '{id}' is already recorded.", id=payment_id, code="duplicate_payment")
 
 
-def _check_payment_day(paid_on: date, ordered_on: date, today: date) -> None:
-    if paid_on > today:
-        raise InvalidInputError("The payment date must not be in the future.")
-    if (ordered_on - paid_on).days > MAX_PREPAYMENT_DAYS:
-        raise InvalidInputError("The payment date is long before the order. Check the year.")
-
-
 def _resolve_dates(context: NodeContext, order: OrderState, fields: Mapping[str, Any]) -> Mapping[str, Any]:
     """Check an event's dates, and turn the day of a shipment into a time. Raises InvalidInputError."""
     zone = context.config.zone
     today = i18n.to_date(context.env.now_ms(), zone)
-    ordered_on = i18n.to_date(order.history[0].message.sent_at_ms, zone)
-    if "paid_ms" in fields:
-        _check_payment_day(i18n.to_entered_date(fields["paid_ms"], zone), ordered_on, today)
+    if "paid_ms" in fields and i18n.to_entered_date(fields["paid_ms"], zone) > today:
+        raise InvalidInputError("The payment date must not be in the future.")
     if "shipped_ms" not in fields:
         return fields
+    ordered_on = i18n.to_date(order.history[0].message.sent_at_ms, zone)
     if not ordered_on <= i18n.to_entered_date(fields["shipped_ms"], zone) <= today:
         raise InvalidInputError("The shipping date must be between the day of the order and today.")
     if any(

@@ -102,14 +102,12 @@ def test_packer_lowers_a_debt_only_by_counted_goods_or_empties(env: OrderEnviron
     act(env, order, "receive_return", Role.MANAGER, lines=[[0, 1]], restock=False)
 
 
-def test_only_a_manager_backdates_a_payment_and_nobody_by_a_year(env: OrderEnvironment) -> None:
+def test_only_a_manager_backdates_a_payment(env: OrderEnvironment) -> None:
     add_customer(env, credit_limit="100")
     order = enter_order(env)["id"]
     now_ms = env.net["anna"].context.env.now_ms()
     with pytest.raises(InvalidInputError, match="for an earlier day"):
         act(env, order, "confirm_payment", Role.CASHIER, paid_ms=now_ms - DAY_MS)
-    with pytest.raises(InvalidInputError, match="Check the year"):
-        act(env, order, "confirm_payment", Role.MANAGER, paid_ms=now_ms - 365 * DAY_MS)
     act(env, order, "confirm_payment", Role.CASHIER, amount_minor=100, paid_ms=now_ms)
     act(env, order, "confirm_payment", Role.MANAGER, paid_ms=now_ms - DAY_MS)
     assert get_amount(env, "balance") == 0
