@@ -72,9 +72,12 @@ def _check_holder(giver_id: bytes, holder_id: bytes, state: CoopState) -> None:
 
 
 def update_poll_proxies(state: CoopState) -> CoopState:
-    """Return the state with the current proxies copied into each poll that has not closed."""
-    if not state.proxies:
-        return state
+    """Return the state with the current proxies copied into each poll that has not closed.
+
+    Raises ProtocolError (bad_action) under rules version 1, if a closed poll has a proxy that a recovery has deleted.
+    """
+    if not state.proxies and state.rules_version < 2:
+        return state  # A fault of these rules: polls keep the last proxy after a recovery has deleted it.
     valid = get_valid_proxies(state)
     for poll in state.polls.values():
         if poll.enact_at_ms is None and (selected := _select_proxies(poll, valid, state)) != poll.proxies:
@@ -82,10 +85,17 @@ def update_poll_proxies(state: CoopState) -> CoopState:
     return state
 
 
+def _has_current_key(giver_id: bytes, state: CoopState) -> bool:
+    entry = state.proxies.get(giver_id)
+    if entry is None and state.rules_version < 2:  # Release 0.3 cannot execute such a block.
+        raise ProtocolError(RejectionReason.BAD_ACTION, "a closed poll with a deleted proxy must be counted first")
+    return entry is not None and entry.epoch >= state.members[giver_id].epoch
+
+
 def _select_proxies(poll: PollState, valid: dict[bytes, bytes], state: CoopState) -> tuple[tuple[bytes, bytes], ...]:
     if state.time_ms >= poll.closes_at_ms:
         # Nobody can change their vote after closing, but a key change still voids it, as it does a ballot.
-        return tuple(pair for pair in poll.proxies if state.proxies[pair[0]].epoch >= state.members[pair[0]].epoch)
+        return tuple(pair for pair in poll.proxies if _has_current_key(pair[0], state))
     if not poll.allows_proxies:
         return ()
     limit = parameters.get_int_parameter(state.policy, "max_proxies")

@@ -163,12 +163,17 @@ def give_proxy(state: ReferenceState, statement: Statement) -> None:
 
 
 def update_proxies(state: ReferenceState) -> None:
+    is_version_1 = state.get_number("rules_version") < 2
+    if is_version_1 and not state.proxies:
+        return
     for poll in state.polls.values():
         if poll["enact"] is not None:
             continue
         if state.time_ms >= poll["closes"]:
+            recorded = [pair for pair in poll["proxies"] if pair[0] in state.proxies]
+            require(recorded == poll["proxies"] or not is_version_1, "bad_action")
             poll["proxies"] = [
-                pair for pair in poll["proxies"] if state.proxies[pair[0]][3] >= state.members[pair[0]]["epoch"]
+                pair for pair in recorded if state.proxies[pair[0]][3] >= state.members[pair[0]]["epoch"]
             ]
             continue
         impartial = [voter for voter in get_voters(poll) if voter != poll["interested"]]

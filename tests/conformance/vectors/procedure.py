@@ -185,6 +185,15 @@ def build_proxy_vectors() -> list[Vector]:
         add(f"proxy {name}", "two voters", "ok", count, fixture=closed, at_ms=poll.closes_at_ms)
     rotated = closed.with_changes(replace(closed.state.members[bert], epoch=1))
     add("proxy of a replaced key", "void even after closing", "ok", fixture=rotated, at_ms=poll.closes_at_ms)
+    another = {make_member_id("dora"): entry}
+    for name, description, version, rows, expect in (
+        ("only proxy deleted, version 1", "the poll keeps it", 1, {}, "ok"),
+        ("only proxy deleted, version 2", "the poll loses it", 2, {}, "ok"),
+        ("one proxy deleted, version 1", "the count must come first", 1, another, "bad_action"),
+        ("one proxy deleted, version 2", "the poll loses it", 2, another, "ok"),
+    ):
+        recovered = closed.with_changes(proxies=rows).with_policy(rules_version=version)
+        add(name, description, expect, fixture=recovered, at_ms=poll.closes_at_ms)
     return vectors
 
 

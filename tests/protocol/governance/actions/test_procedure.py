@@ -19,7 +19,9 @@ from coopnode.protocol.governance.revisions import WORDING_FIELDS
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
 from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.tally import CountResult
-from tests.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member
+from coopnode.protocol.limits import EPOCHS_PER_ERA
+from tests.protocol.builders import CoopHarness, IdentityScenario, MemberSigner, make_coop, make_member
+from tests.protocol.governance.member_statements import make_key_action
 
 pytestmark = pytest.mark.quick
 
@@ -243,3 +245,22 @@ def test_proxy_does_not_revive_when_a_member_is_readmitted() -> None:
     harness.enact("expel", member=dora.member_id)
     assert harness.enact("reinstate", member=dora.member_id).is_member(dora.member_id)
     assert proxies.get_valid_proxies(harness.state) == {}
+
+
+@pytest.mark.parametrize("is_closed", [False, True])
+@pytest.mark.parametrize("is_only_proxy", [False, True])
+def test_recovery_takes_a_thiefs_proxy_out_of_a_poll(is_closed: bool, is_only_proxy: bool) -> None:
+    keys = IdentityScenario(f"A1 -> A2(paper e{EPOCHS_PER_ERA})")
+    victim = keys.member_at()
+    holder = make_member(2)
+    other = make_member(3)
+    harness = make_coop([victim, holder, other], rules_version=2)
+    poll = harness.open_poll(proposer=holder)
+    for giver in [victim] if is_only_proxy else [victim, other]:
+        give_proxy(harness, giver, holder)
+    if is_closed:
+        harness.now_ms = poll.closes_at_ms
+    harness.identities[victim.member_id] = keys.resolve()
+    state = harness.commit_block(make_key_action(keys, victim.member_id, "A2"))
+    assert victim.member_id not in state.proxies
+    assert dict(state.polls[poll.poll_id].proxies) == ({} if is_only_proxy else {other.member_id: holder.member_id})
