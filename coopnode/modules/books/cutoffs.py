@@ -21,7 +21,6 @@ from coopnode.protocol.orders.bodies import QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderEvent, OrderState
-from coopnode.protocol.orders.reducer import apply_message
 from coopnode.protocol.orders.totals import OrderTotal, PricedItem, compute_total
 from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
 from coopnode.shop.ledger.periods import get_month
@@ -55,16 +54,11 @@ def iter_cutoffs(
     if not any(status.iter_events(order, *_REVALUING_EVENTS)):
         return
     queue = SupplyQueue(order, zone)
-    state = OrderState(order.buyer, order.seller)
-    for event in order.history:
-        before = state
-        state = apply_message(before, event.message)
-        if event.reason is not None:
-            continue
+    for before, event, after in tax_dates.iter_transitions(order):
         taken = queue.apply(event)
         if event.kind not in _REVALUING_EVENTS:
             continue
-        invoices = list_invoices_to_credit(state) or order.invoices[len(state.invoices) :]
+        invoices = list_invoices_to_credit(after) or order.invoices[len(after.invoices) :]
         if invoices:
             source = next(entry for entry in documents if entry.number == invoices[0].number)
         elif base.is_purchase:  # Without an invoice, there is no input tax to move.
@@ -73,7 +67,7 @@ def iter_cutoffs(
             source = base
         country = invoices[0].body.get("seller", {}).get("country", "") if invoices else home
         template = _build_template(order, event, source, zone)
-        changes = [*_iter_returns(before, taken), *_iter_price_changes(order, before, state, queue)]
+        changes = [*_iter_returns(before, taken), *_iter_price_changes(order, before, after, queue)]
         for booked_ms in sorted({change.booked_ms for change in changes}):
             booked_day = to_date(booked_ms, zone)
             if get_month(booked_day) == get_month(template.day):

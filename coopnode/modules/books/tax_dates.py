@@ -11,12 +11,13 @@ from typing import NamedTuple, cast
 
 from coopnode.common.i18n import to_date, to_entered_ms
 from coopnode.common.schemas import Json
-from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import invoices
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
+from coopnode.protocol.orders.reducer import apply_message
 from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import issuing
@@ -54,7 +55,7 @@ class SupplyQueue:
 
     def __init__(self, order: OrderState, zone: tzinfo) -> None:
         self.supplies = list(_iter_supplies(order, zone))
-        self._invoices = {invoice.message_id: invoice for invoice in order.invoices}
+        self._demands = {invoice.message_id: invoice.lines for invoice in order.invoices} | _find_returns(order)
         self._available = defaultdict[int, deque[DatedQuantity]](deque)
         credited = (
             DatedQuantity(get_credit_ms(order, note), *row) for note in order.credit_notes for row in note.lines
@@ -64,11 +65,7 @@ class SupplyQueue:
 
     def apply(self, event: OrderEvent, now_ms: int = 0) -> list[DatedQuantity]:
         """Remove and return what the next valid event uses up."""
-        if event.kind is OrderEventKind.INVOICE:
-            return self.take(self._invoices[event.message.message_id].lines, now_ms)
-        if event.kind is OrderEventKind.RECEIVE_RETURN:
-            return self.take(((line, decode_decimal(quantity)) for line, quantity in event.body["lines"]), now_ms)
-        return []
+        return self.take(self._demands.get(event.message.message_id, ()), now_ms)
 
     def take(self, rows: Iterable[tuple[int, Quantity]], now_ms: int = 0) -> list[DatedQuantity]:
         """Remove and return quantities of lines. What the queue lacks is dated *now_ms*, and is not final."""
@@ -193,6 +190,28 @@ def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tu
                 with suppress(ProtocolError):
                     order = invoices.apply_invoice(order, cast(EventBody, body), _UNSENT)
                     yield fields["booked_ms"], order.invoices[-1].total
+
+
+def iter_transitions(order: OrderState) -> Iterator[tuple[OrderState, OrderEvent, OrderState]]:
+    """Yield each valid event between the order's states before and after it."""
+    before = OrderState(order.buyer, order.seller)
+    for event in order.history:
+        after = apply_message(before, event.message)
+        if event.reason is None:
+            yield before, event, after
+        before = after
+
+
+def _find_returns(order: OrderState) -> dict[bytes, tuple[tuple[int, Quantity], ...]]:
+    """Return the quantities of each return by its message ID. They include deposits, which the event need not list."""
+    if not any(line.returned for line in order.lines):
+        return {}
+    returns = {}
+    for before, event, after in iter_transitions(order):
+        if event.kind is OrderEventKind.RECEIVE_RETURN:
+            quantities = (new.returned - old.returned for old, new in zip(before.lines, after.lines, strict=True))
+            returns[event.message.message_id] = tuple(enumerate(quantities))
+    return returns
 
 
 def _use_up(available: deque[DatedQuantity], wanted: DatedQuantity) -> list[DatedQuantity]:

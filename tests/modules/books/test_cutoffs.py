@@ -78,7 +78,7 @@ def test_goodwill_is_booked_on_the_day_of_its_refund(env: OrderEnvironment) -> N
 def test_any_history_is_booked_as_it_happened(env: OrderEnvironment, seed: int) -> None:
     """After the delivery, each month's sales are the change in the order's total."""
     random = Random(seed)
-    order = env.buy(("PAN", 20), ("FLOUR", 20))
+    order = env.buy(("PAN", 20), ("MILK", 20))
     env.send_event("anna", order, "shipment")
     totals_minor = [0]
     for index, month in enumerate(MONTHS):
