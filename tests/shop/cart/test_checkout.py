@@ -151,6 +151,23 @@ async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: Runnin
     assert await list_totals(shop) == [810]
 
 
+@pytest.mark.parametrize("is_corrected", [True, False])
+async def test_mistyped_address_does_not_choose_pickup(shop: RunningNode, is_corrected: bool) -> None:
+    await shop.perform(rpc(SetShippingMethod), **PARCEL, countries=["CH"])
+    guest, form = await open_checkout(shop, ("w1", 2))
+    mill = (await member_ids(shop))[MILL]
+    typo = {"shipping_country": "AT"}
+    page = await expect_review(guest, form | typo | {"shipping_method0": f"{mill}:Parcel", "update": "1"}, 200)
+    assert "shipping_method0" not in {field["name"] for field in input_elements(page) if "checked" in field}
+    form |= hidden_fields(page)
+    await expect_review(guest, form | typo)
+
+    answer = {} if is_corrected else typo | {"shipping_method0": f"{mill}:pick-up"}
+    page = await expect_review(guest, form | answer | {"update": "1"}, 200)
+    checked = {field["name"]: field["value"] for field in input_elements(page) if "checked" in field}
+    assert checked["shipping_method0"] == f"{mill}:{'Parcel' if is_corrected else 'pick-up'}"
+
+
 async def test_errors_are_shown_at_their_fields(shop: RunningNode) -> None:
     await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
     guest, form = await open_checkout(shop, ("w1", 2))

@@ -228,6 +228,7 @@ class _CheckoutPage:
                 "errors": state.errors,
                 "changes": state.changes,
                 "cart": state.cart,
+                "chosen_methods": {seller.hex(): name for seller, name in parse_shipping_methods(state.form).items()},
                 "countries": list_countries(addresses.list_country_codes()),
                 "get_address_rules": addresses.get_address_rules,
                 "is_member": state.is_member,
