@@ -299,3 +299,14 @@ def test_seller_cannot_agree_for_another_node(shop: OrderEnvironment) -> None:
             side="seller",
             data={"amendment": proposal["id"]},
         )
+
+
+def test_later_lists_point_to_an_order_that_has_missed_its_day(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert run(shop, GetDeliveryList, date=FRIDAY)["missed"] == []
+    set_time(shop, "2027-03-03 10:00Z")
+    assert run(shop, GetDeliveryList, date=FRIDAY)["missed"] == [orders[0]]
+    for query in ({}, {"date": TUESDAY}, {"date": FRIDAY, "method": "pickup"}):
+        assert run(shop, GetDeliveryList, **query)["missed"] == []
+    update(shop, "move", orders=[orders[0]], new_date=FRIDAY)
+    deliveries = run(shop, GetDeliveryList, date=FRIDAY)
+    assert (len(deliveries["stops"]), deliveries["missed"]) == (2, [])

@@ -7,6 +7,9 @@ import io
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
+from msgspec.structs import replace
+
+from coopnode.common.i18n import to_date
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.catalog.queries import CatalogReader
@@ -80,7 +83,9 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
             )
     dates = sorted({group.date for group in tx.table(OrderTable).count_open_by_day() if group.date})
     by_title = sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku))
-    return schemas.PickList(order_count, by_title, dates, [row.thread_id.hex() for row in waiting])
+    return schemas.PickList(
+        order_count, by_title, dates, [row.thread_id.hex() for row in waiting], _list_missed(tx, context, request)
+    )
 
 
 def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.GetDeliveryList) -> schemas.DeliveryList:
@@ -91,7 +96,9 @@ def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.Ge
     to_collect = _sum_by_currency(stop.to_collect for stop in stops)
     to_refund = _sum_by_currency(stop.to_refund for stop in stops)
     waiting = [row.thread_id.hex() for row in _list_waiting(tx, context, request)]
-    return schemas.DeliveryList(stops, to_collect, to_refund, _write_csv(stops), waiting)
+    return schemas.DeliveryList(
+        stops, to_collect, to_refund, _write_csv(stops), waiting, _list_missed(tx, context, request)
+    )
 
 
 def _sum_by_currency(amounts: Iterable[PriceSchema | None]) -> list[PriceSchema]:
@@ -104,6 +111,19 @@ def _sum_by_currency(amounts: Iterable[PriceSchema | None]) -> list[PriceSchema]
 def _list_waiting(tx: Transaction, context: NodeContext, request: OrderQuery) -> list[OrderRow]:
     # Strangers can place any number of these, which must not make the lists fail.
     return select_sales(tx, context, request, [OrderStatus.ORDERED], schemas.MAX_BULK_ORDERS, truncate=True)
+
+
+def _list_missed(tx: Transaction, context: NodeContext, request: OrderQuery) -> list[str]:
+    """Return the IDs of the orders that could leave now but whose day has passed, such as those paid late."""
+    today = str(to_date(context.env.now_ms(), context.config.zone))
+    if request.date < today:
+        return []
+    past_days = {group.date for group in tx.table(OrderTable).count_open_by_day() if "" < group.date < today}
+    missed: list[str] = []
+    for day in sorted(past_days):
+        rows = select_sales(tx, context, replace(request, date=day), [OrderStatus.ACCEPTED], truncate=True)
+        missed += (row.thread_id.hex() for row, order in iter_orders(tx, rows) if not is_awaiting_payment(order))
+    return missed[: schemas.MAX_BULK_ORDERS]
 
 
 def iter_demand(order: OrderState) -> Iterator[tuple[int, Quantity]]:

@@ -68,6 +68,8 @@ class PickList(Struct):
     """The delivery and pickup days of all open orders, regardless of the filter."""
     waiting: list[str]
     """The IDs of the matching orders that are not accepted yet."""
+    missed: list[str]
+    """The IDs of the orders that a list for a coming day leaves out, because their own has passed unshipped."""
 
 
 class GetPickList(RpcRequest[PickList], OrderQuery, tag="order.pick_list"):
@@ -116,6 +118,8 @@ class DeliveryList(Struct):
     csv: str
     waiting: list[str]
     """The IDs of the matching orders that are not accepted yet."""
+    missed: list[str]
+    """The IDs of the orders that a list for a coming day leaves out, because their own has passed unshipped."""
 
 
 class GetDeliveryList(RpcRequest[DeliveryList], OrderQuery, tag="order.delivery_list"):

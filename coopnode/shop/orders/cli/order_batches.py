@@ -120,14 +120,22 @@ def show_pick_list(state: CliContext, /, **criteria: Any) -> None:
     notes = {demand.number: demand.note for item in response.items for demand in item.orders if demand.note}
     for number, note in notes.items():
         output.print_line(f"Note on {number}: {note}")
-    _print_waiting(response.waiting)
+    _print_omitted(response)
 
 
-def _print_waiting(orders: list[str]) -> None:
-    if orders:
-        names = " ".join(name[:SHORT_ID_LENGTH] for name in orders)
-        count = output.pluralize(len(orders), "waiting order")
-        output.print_note(f"This leaves out {count}. Accept with `coopnode order bulk accept {names}`.")
+def _print_omitted(response: schemas.PickList | schemas.DeliveryList) -> None:
+    if response.waiting:
+        count = output.pluralize(len(response.waiting), "waiting order")
+        command = f"coopnode order bulk accept {_join_ids(response.waiting)}"
+        output.print_note(f"This leaves out {count}. Accept with `{command}`.")
+    if response.missed:
+        count = output.pluralize(len(response.missed), "order")
+        command = f"coopnode order bulk move {_join_ids(response.missed)} --to DAY"
+        output.print_note(f"This leaves out {count} whose day has passed. Move with `{command}`.")
+
+
+def _join_ids(orders: list[str]) -> str:
+    return " ".join(order_id[:SHORT_ID_LENGTH] for order_id in orders)
 
 
 @add_command(order, "delivery-list", "--date 2027-03-05 --method van", "--method parcel --csv carrier.csv")
@@ -140,7 +148,7 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
     if file is not None:
         file.write_bytes(response.csv.encode())
         _print_export(file, len(response.stops))
-        _print_waiting(response.waiting)
+        _print_omitted(response)
         return
     output.exit_if_json(response)
     for stop in response.stops:
@@ -156,7 +164,7 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
             output.print_line(line)
     if not response.stops:
         output.print_line("Nothing to deliver.")
-    _print_waiting(response.waiting)
+    _print_omitted(response)
 
 
 @add_command(order, "packing-slips", "friday --date 2027-03-05")
