@@ -30,6 +30,7 @@ from coopnode.shop.treasury import reports
 _ALL_ROWS = 2**31 - 1
 _BILL_NUMBER = re.compile(r"(?:FEE\W*[0-9A-F]{6}|COM)\W*[0-9]+", re.IGNORECASE)
 _MAX_NUMBER_PARTS = 16
+_ORDER_NUMBER = re.compile(r"(?<![0-9])([0-9]{4})\W?([0-9]{5,})")
 _REFERENCE = re.compile(r"(?=((20[0-9]{2}(?:0[1-9]|1[0-2]))C?[0-9A-F]{8}[A-Z]{3}))")
 _NUMBER = re.compile(r"(?:FEE[0-9A-F]{6}|COM)[0-9]{7}")
 _MAX_REFERENCES = 12
@@ -64,6 +65,12 @@ class InvoiceIndex:
         parts = re.findall("[A-Z]+|[0-9]+", text.upper()) if self._documents else []
         keys = (key for start in range(len(parts)) for key in accumulate(parts[start : start + _MAX_NUMBER_PARTS]))
         return list({row: None for key in keys for row in self._documents.get(key, ()) if row.kind == "invoice"})
+
+    def search_order_numbers(self, text: str) -> list[OrderRow]:
+        """Return the sales whose order numbers are in a text, with or without the hyphen."""
+        table = self._tx.table(OrderTable)
+        sales = (table.get_sale_by_number(f"{year}-{serial}") for year, serial in _ORDER_NUMBER.findall(text))
+        return [sale for sale in sales if sale is not None]
 
     def get_owed(self, documents: list[IssuedInvoiceRow]) -> dict[bytes, int]:
         """Return what each sale on these documents still owes for them. Raises NodeError during a recovery."""

@@ -99,7 +99,11 @@ def _store_series(
         if invoices.purchases.search(_build_row(statement, entry)):
             return True
         # Suppliers use the same numbers, but a refund is at most the total.
-        return any(invoice.total_minor >= -entry.amount_minor for invoice in invoices.search(entry.text))
+        if any(invoice.total_minor >= -entry.amount_minor for invoice in invoices.search(entry.text)):
+            return True
+        # An order's total falls with each return, so the limit is what was paid.
+        sales = invoices.search_order_numbers(entry.text)
+        return sum(load_order(tx, sale.thread_id).paid_minor for sale in sales) >= -entry.amount_minor
 
     table = tx.table(BankTransactionTable)
     entries = [

@@ -239,3 +239,13 @@ def test_month_end_warns_of_transactions_under_review(shop: OrderEnvironment) ->
         assert list(map(warns, ("2026-12", "2027-01", "2027-02"))) == [False, True, True]
         assign(shop, list_transactions(shop)[0], order, amount=amount)
     assert not warns("2027-01")
+
+
+@pytest.mark.parametrize("separator", ["-", " ", ""])
+def test_refund_by_order_number_is_reviewed(shop: OrderEnvironment, separator: str) -> None:
+    order = owe_refund(shop, 30)
+    number = shop.view_order("anna", order)["number"].replace("-", separator)
+    entries = (-30, f"Refund order {number}"), (-5_000, f"Supplier {number}")
+    assert import_files(shop, bank_csv(*entries)) == {"review": 1, "unrelated": 1}
+    assign(shop, list_transactions(shop)[0], order)
+    assert get_state(shop, order) == PAID
