@@ -61,6 +61,8 @@ _PRICE_WITH_UNIT = re.compile(
     r"(?P<price>\D{0,5}[\d.,]{1,15}(?:\s\d{3}[\d.,]{0,4})?\D{0,6}?)(?: ?[/\\] ?| (?:per|pro|je|par|le|la) | (?=each$))"
     r"(?P<unit>(?:\d{1,4} ?)?[^\W\d]{1,20})\.?"
 )
+_BULK_UNIT = re.compile(r"(?i:per |/ ?)?(?P<name>M|(?i:c|100|1,?000|hundred|thousand))\.?")
+"""Trade price lists write C for a price per hundred, and M for one per thousand."""
 _COUNT_WITH_UNIT = re.compile(r"([\d.,]{1,20}) ?([^\d\s]{1,20})")
 _NAMED_ALLERGEN = re.compile(
     r"wheat|rye|barley|oats|spelt|weizen|roggen|gerste|hafer|dinkel|blé|seigle|orge|avoine|épeautre"
@@ -344,6 +346,7 @@ class ProductRowParser:
             unit = self._price_column.measure
             pack = ""
         if unit:
+            self._check_bulk_unit(row, unit)
             try:
                 listing |= self._parse_cell("unit", self._parse_size, unit)
             except ParseError:
@@ -363,6 +366,20 @@ class ProductRowParser:
                 pack=pack[:40],
             )
         listing |= size
+
+    def _check_bulk_unit(self, row: TableRow, unit: str) -> None:
+        """Ask about a unit that may state how many pieces the price is for."""
+        match = _BULK_UNIT.fullmatch(unit)
+        if match is None or not row.get("price") or row.get("base_quantity"):
+            return
+        if match["name"] == "M" and has_eu_rules(self._context.country):  # There it is the meter.
+            return
+        doubt = Message(
+            "Prices with the unit '{unit}' may be per hundred or thousand, but would be charged for one. "
+            "If they are, change the unit to 'piece' and put that number in a column named 'price per'.",
+            unit=unit,
+        )
+        self._context.report_doubt(f"bulk_unit {match['name']}", with_key(doubt, unit))
 
     def _parse_stock(self, row: TableRow) -> tuple[ImportedStockLevel, ...]:
         location = row.get("location")

@@ -10,8 +10,10 @@ import pytest
 from coopnode.node.storage.tables.inventory import InventoryTable
 from coopnode.shop.imports import plan, runner
 from coopnode.shop.imports.formats.readers.spreadsheet_worker import format_cell
+from coopnode.shop.imports.models import ReadContext
+from coopnode.shop.imports.product_rows import ProductRowParser, RowRules
 from coopnode.shop.imports.rpc_schemas import ExportInventory
-from coopnode.shop.imports.table_sources import UnknownColumnsError
+from coopnode.shop.imports.table_sources import TableRow, UnknownColumnsError
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.shop.imports.sample_files import listings_by_sku, read_example, summarize_offers, write_file
@@ -324,3 +326,14 @@ def test_ubl_export_takes_out_the_default_tax(shop: ImportingShop, tmp_path: Pat
     shop.execute(SetInvoiceSettings(default_tax_rate="19"))
     shop.execute(ExportInventory(str(tmp_path / "export"), "ubl"))
     assert ">10.00</cbc:PriceAmount>" in (tmp_path / "export").read_text()
+
+
+@pytest.mark.parametrize("unit", ["C", "M", "/C", "per 100"])
+def test_unit_that_may_be_a_price_basis_is_questioned(unit: str) -> None:
+    context = ReadContext(currency="CAD", country="CA")
+    cells = {"sku": "S1", "title": "Lag screw", "price": "52", "unit": unit}
+    parser = ProductRowParser(RowRules(is_mapped=True, is_export=False), {name: name for name in cells}, context, ".")
+    parser.parse(TableRow(2, 2, cells | {"unit": "m"}))
+    assert not context.doubts
+    parser.parse(TableRow(3, 3, cells))
+    assert "per hundred" in str(*context.doubts.values())
