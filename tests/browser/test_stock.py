@@ -24,7 +24,12 @@ async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> No
     await page.goto(f"{shop.url}/admin/stock/receipt")
     await product.press_sequentially("4006381333931\n")
     await expect(quantity).to_be_focused()
-    await quantity.press_sequentially("12\n")
+    await quantity.fill("12")
+    await shop.node.execute(AddListing("N7", {"title": "Nails", "price_minor": 5, "currency": "EUR"}, 1_000))
+    await product.fill("N7")
+    await product.press("Enter")
+    await page.get_by_label("Nails", exact=True).press_sequentially("2\n")
+    await expect(page.get_by_text("1 → 3")).to_be_visible()
     await expect(page.get_by_text("30 → 42")).to_be_visible()
 
     await page.goto(f"{shop.url}/admin/orders/new")

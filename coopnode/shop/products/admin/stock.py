@@ -79,8 +79,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await _render_sheet(admin, request, request.query, FormErrors())
 
     async def save_sheet(request: web.Request, form: Form) -> web.StreamResponse:
-        """Save the filled rows, all or none, and show their old and new quantities."""
+        """Save the filled rows, all or none, and show their old and new quantities.
+
+        With the query parameter `browse`, save nothing, and keep the filled rows above the products that it asks for.
+        """
         errors = FormErrors()
+        if "browse" in request.query:
+            return await _render_sheet(admin, request, _keep_filled_rows(form), errors)
         changes = []
         rows = {form[f"sku{row}"]: row for row in _list_rows(form)}
         for row in _list_rows(form):
@@ -134,7 +139,13 @@ async def _render_sheet(
     def build(tx: Transaction, _catalog: CatalogReader) -> Json:
         matches = lookup.find_products(tx, context, search)
         # A rejected form keeps its products, so that no number ends up beside another one.
-        items = load_items(tx, (entered[f"sku{row}"] for row in _list_rows(entered))) or matches.products
+        items = load_items(tx, (entered[f"sku{row}"] for row in _list_rows(entered)))
+        counted_at_ms = context.env.now_ms()
+        if items and not errors:  # Kept rows must still be checked for sales since they were counted.
+            counted_at_ms = read_integer(entered, "counted_at_ms") or counted_at_ms
+        if not (items and errors):
+            kept_skus = {item.sku for item in items}
+            items += [item for item in matches.products if item.sku not in kept_skus]
         unpacked = sum_unpacked_milli(tx, [item.sku for item in items]) if sheet == "count" else {}
         deficits = {item.sku: load_deficit(tx, item.sku, 0) for item in items if item.quantity == "0"}
         defaults = {"key": context.env.random_bytes(16).hex(), "note": ""}
@@ -146,7 +157,7 @@ async def _render_sheet(
             "saved": list(
                 zip(load_items(tx, (level.sku for level in saved)), map(describe_change, saved), strict=True)
             ),
-            "form": {**defaults, **entered, "q": text, "category": category, "counted_at_ms": context.env.now_ms()},
+            "form": {**defaults, **entered, "q": text, "category": category, "counted_at_ms": counted_at_ms},
             "deficits": {sku: money.format_milli(milli) for sku, milli in deficits.items() if milli},
             "shortages": dict(shortages),
             "errors": errors,
@@ -165,6 +176,16 @@ def _get_sheet(request: web.Request) -> str:
 
 def _list_rows(form: Mapping[str, str]) -> list[int]:
     return list(takewhile(lambda row: f"sku{row}" in form, count()))
+
+
+def _keep_filled_rows(form: Form) -> dict[str, str]:
+    """Return the form without its empty rows."""
+    kept = {name: form[name] for name in ("key", "note", "counted_at_ms") if name in form}
+    filled = [row for row in _list_rows(form) if form.get(f"quantity{row}", "").strip()]
+    for position, row in enumerate(filled):
+        for name in ("sku", "quantity", "sold", "unpacked"):
+            kept[f"{name}{position}"] = form.get(f"{name}{row}", "")
+    return kept
 
 
 def _parse_row(sheet: str, form: Form, row: int) -> StockChange:

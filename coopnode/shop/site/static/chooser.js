@@ -120,3 +120,20 @@ for (const total of document.querySelectorAll("[data-until-edited]")) {
   });
 }
 for (const input of document.querySelectorAll("[data-chooser]")) new ProductChooser(input);
+
+// A stock sheet takes its unsaved quantities along to the next search or page.
+for (const sheet of document.querySelectorAll("[data-stock-sheet]")) {
+  const browse = (event, query) => {
+    if (![...sheet.querySelectorAll("[name^=quantity]")].some((input) => input.value)) return;
+    event.preventDefault();
+    const saveUrl = sheet.action;
+    sheet.action = `?${new URLSearchParams(query)}&browse=1`;
+    sheet.submit();
+    sheet.action = saveUrl; // for the back button
+  };
+  const search = sheet.parentElement.querySelector("[role=search]");
+  search.addEventListener("submit", (event) => browse(event, new FormData(search)));
+  for (const link of sheet.parentElement.querySelectorAll("a[rel=prev], a[rel=next]")) {
+    link.addEventListener("click", (event) => browse(event, link.search));
+  }
+}
