@@ -169,6 +169,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "customer": {"name": "a"},
         **dict.fromkeys(("shipping_method", "payment_method", "delivery_date", "discount_code", "idempotency_key"), ""),
     },
+    "order.honor": {"order": "", "total": "5"},
     "order.close": {"order": "", "not_collected": True},
     "order.write_off": {"order": "", "date": "2027-01-01"},
     "order.correct": {"order": "", "customer": {"name": "a", "email": "", "shipping_address": {"city": "a"}}},

@@ -438,6 +438,7 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     ] = ""
     delivery_date: Annotated[str, describe_field("YYYY-MM-DD, if the method has fixed days.")] = ""
     discount_code: str = ""
+    purchase_order_number: Annotated[str, describe_field("The customer's order or job number.")] = ""
     is_paid: Annotated[bool, describe_field("Record the payment too. Needs payments:write.")] = False
     is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
     occurred_at_ms: _OccurredAt = None

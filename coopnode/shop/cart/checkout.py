@@ -44,7 +44,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading, seen_goods
+from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading, seen_goods, stalled_orders
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
@@ -528,7 +528,8 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
             email_status.report_to_seller(mailbox, row, is_emailed=False)
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-        if order_operations.load_order(tx, row.thread_id).placement is not None:
+        order = order_operations.load_order(tx, row.thread_id)
+        if order.placement is not None or any(map(stalled_orders.is_notice, order.history)):
             order_operations.send_order_event(
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": ERASURE_REQUEST}
             )

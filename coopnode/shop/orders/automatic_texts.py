@@ -68,6 +68,7 @@ SITE_TOO_OLD = Message(
 ).id
 EMAIL_STOPPED = Message("Automatic notice: email about this order does not reach the customer.").id
 EMAIL_RESUMED = Message("Automatic notice: email about this order reaches the customer again.").id
+STALLED = Message("Automatic notice: this order has changed since checkout, and the customer may not know.").id
 PAY_AT_DOOR = Message("You pay when your order is delivered.").id
 UNSUITABLE_PAYMENT = Message("This payment method is not available with this delivery method. Choose another.").id
 ON_HOLIDAY = Message("This shop is closed for a holiday. Please order again when it is back.").id
@@ -93,7 +94,7 @@ AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYM
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
 AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY, REPRICING_UPHELD, REPRICING_DROPPED}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
-AUTOMATIC_MESSAGES |= {NOT_SUBSTITUTED}
+AUTOMATIC_MESSAGES |= {NOT_SUBSTITUTED, STALLED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

@@ -33,7 +33,7 @@ from coopnode.protocol.orders.payments import select_payment_method
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
-from coopnode.shop.orders import catalog_versions, customers, seen_goods, sending
+from coopnode.shop.orders import catalog_versions, customers, seen_goods, sending, stalled_orders
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.schemas import PostalAddress
@@ -46,6 +46,8 @@ from coopnode.shop.shipping import delivery_days
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
 MAX_NOTE_CHARS = 500
+LATE_QUOTE_MS = 10_000
+"""After this long, a guest may have left the page on which a changed quote asks for their approval."""
 
 # Sender numbers that distinguish whether the node is buying for its own member or for a guest.
 MEMBER_SEAT = 0
@@ -243,11 +245,34 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
     if order.number or order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
         mailbox.tx.table(OrderTable).delete_price_limit(thread_id)
     if (method_index := find_authorized_method(order, authorization)) is None:
+        _report_stalled_order(mailbox, order, authorization)
         return
     is_share = GROUP_BUY in (order.request or {})  # a group buy share is binding until the group buy ends
     is_route = is_pickup_route(order)  # its module orders it once the stops have responded
     if is_share or (not is_route and is_request_recent(order, mailbox.context.env.now_ms())):
         place_order(mailbox, thread_id, order, method_index)
+    else:
+        _report_stalled_order(mailbox, order, authorization)
+
+
+def _report_stalled_order(mailbox: MessageBox, order: OrderState, authorization: PriceLimitRow) -> None:
+    """Tell the seller, once per quote, that a guest who has checked out may not know that they must approve it."""
+    has_checked_out = messages.is_guest_party(order.buyer) and authorization.max_total_minor >= 0
+    if order.status is not OrderStatus.QUOTED or not has_checked_out or stalled_orders.find_notice(order):
+        return
+    if {GROUP_BUY, "stops", "joint_payment", "offer", "rfq"} & (order.request or {}).keys():
+        return  # These have their own deadlines and prices.
+    *_, request = iter_events(order, OrderEventKind.REQUEST_QUOTE)
+    quote = mailbox.tx.messages.get(order.quote_id or b"")
+    if quote is None or quote.at_ms - request.message.sent_at_ms < LATE_QUOTE_MS:
+        return
+    unlimited = msgspec.structs.replace(authorization, max_total_minor=MAX_PRICE_MINOR)
+    method_index = find_authorized_method(order, unlimited)
+    agreed = None
+    if method_index is not None and is_request_recent(order, mailbox.context.env.now_ms()):
+        agreed = stalled_orders.AgreedTotal(method_index, authorization.max_total_minor)
+    contact = select_fields(json.loads(authorization.private), *stalled_orders.CONTACT_FIELDS)
+    sending.send_event(mailbox, order, OrderSide.BUYER, stalled_orders.build_notice(order, agreed), contact or None)
 
 
 def is_request_recent(order: OrderState, now_ms: int) -> bool:

@@ -176,6 +176,8 @@ def list_conversation(order: OrderView) -> list[OrderEventView]:
     outdated = () if order.status == "ordered" else automatic_texts.HOLD_MESSAGES
     hidden = {automatic_texts.translate_text(text) for text in outdated}
     events = (event for event in order.history if event.side == "buyer" or event.text not in hidden)
+    # The page itself says when an order awaits approval.
+    events = (event for event in events if event.text != automatic_texts.translate_text(automatic_texts.STALLED))
     return [event for event in events if event.text or event.action == "payment_reminder"]
 
 

@@ -36,6 +36,7 @@ from coopnode.shop.orders import (
     replay,
     reservations,
     seller_automation,
+    stalled_orders,
     treasury_reporting,
 )
 from coopnode.shop.orders.amendments.weights import find_ready_notice
@@ -221,6 +222,8 @@ def _get_next_seller_action(order: OrderState) -> str:
         return OrderEventKind.REFUND
     if order.status is OrderStatus.ORDERED:
         return OrderEventKind.ACCEPT.value
+    if stalled_orders.find_notice(order):
+        return OrderEventKind.QUOTE
     if expiry.awaits_repricing(order):  # No person has proposed it, so it could go unnoticed.
         return OrderEventKind.REJECT_AMENDMENT
     if order.status is OrderStatus.ACCEPTED and not order.pending_amendment:

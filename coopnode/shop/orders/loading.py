@@ -25,6 +25,7 @@ from coopnode.protocol.orders.bodies import PickupReport, omit_fields, select_fi
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders import stalled_orders
 from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
@@ -116,6 +117,8 @@ def load_customer(tx: Transaction, order: OrderState, *, is_corrected: bool = Tr
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
             customer |= omit_fields(load_private_part(tx, event), "text")
+        elif stalled_orders.is_notice(event):  # It must not replace the details of a placed order.
+            customer = select_fields(load_private_part(tx, event), *stalled_orders.CONTACT_FIELDS) | customer
         elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
             correction = load_private_part(tx, event)
             customer |= select_fields(correction, *CORRECTABLE_FIELDS)

@@ -263,7 +263,7 @@ class OrderView(Struct, kw_only=True):
     vat_id: str
     total: PriceSchema | None
     expected_total: PriceSchema | None = None
-    """What a guest agreed to at checkout, until the seller answers."""
+    """What a guest agreed to at checkout, until the seller answers. The seller sees it if they can honor it."""
     net: PriceSchema | None
     tax_rates: list[TaxRateTotal]
     taxes: tuple[TaxSchema, ...]
@@ -428,6 +428,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The name or ID of a company whose prices, credit and details apply. `customer` overrides the details."""
     discount: str = ""
     """For this order only: an amount including tax, or a percentage such as 10%."""
+    purchase_order_number: str = ""
+    """The customer's order or job number, for the invoice."""
 
     def list_permissions(self) -> list[Permission]:
         """A discount, the payment, the handover and a stock correction need their own permissions."""
@@ -446,6 +448,15 @@ class PreviewOrder(RpcRequest[PriceSchema], tag="order.preview"):
     permission = Permission.ORDERS_WRITE
 
     draft: CreateOrder
+
+
+class HonorPrice(RpcRequest[OrderView], tag="order.honor"):
+    """Sell at the TOTAL that a guest agreed to before your prices rose."""
+
+    permission = Permission.CUSTOMER_PRICES_WRITE
+
+    order: str
+    total: str
 
 
 class CloseOrder(RpcRequest[OrderView], tag="order.close"):

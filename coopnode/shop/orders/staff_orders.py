@@ -14,7 +14,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import FOREVER_MS
-from coopnode.common.money import parse_discount_input
+from coopnode.common.money import parse_discount_input, parse_price_input
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
@@ -25,12 +25,14 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.crypto.discount_codes import normalize_code
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders import events
-from coopnode.protocol.orders.bodies import select_fields
+from coopnode.protocol.orders.bodies import QuoteLine, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState, sum_by_sku
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, replace_price, sum_by_sku
+from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart import checkout
@@ -47,8 +49,11 @@ from coopnode.shop.orders import (
     loading,
     notifications,
     operations,
+    seller_automation,
     sending,
+    stalled_orders,
 )
+from coopnode.shop.orders.amendments.drafts import discount_line
 from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
@@ -61,6 +66,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CustomerDetails,
     CustomerPage,
     CustomerSummary,
+    HonorPrice,
     ListCustomers,
     OrderView,
     PreviewOrder,
@@ -168,6 +174,8 @@ def _request_quote(
         customer = msgspec.to_builtins(company.details) | customer
         if request.shipping_method and "billing_address" in customer:
             customer.setdefault("shipping_address", customer["billing_address"])
+    if number := " ".join(request.purchase_order_number.split()):
+        fields["purchase_order_number"] = number
     if request.certificate.strip():
         fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
     draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
@@ -299,6 +307,36 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
+def honor_price(tx: Transaction, context: NodeContext, request: HonorPrice) -> OrderView:
+    """Quote a stalled order again with a discount, so that the guest's site orders it. Raises NodeError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    seller_automation.require_recovered(mailbox, thread_id)
+    order = operations.load_order(tx, thread_id)
+    agreed = stalled_orders.find_agreed_total(order)
+    if agreed is None or agreed.total_minor != parse_price_input(request.total, order.currency, "total"):
+        raise InvalidInputError("The customer is not waiting for this total. Look at the order again.")
+    previous = order.quote or {}
+    lines = _discount_to(compute_quote_total(previous, agreed.method_index), agreed.total_minor)
+    seller_automation.send_quote(mailbox, thread_id, order, {"lines": lines})
+    quote = operations.load_order(tx, thread_id).quote or {}  # still the old one if nothing can be supplied
+    is_same = quote["shipping_methods"] == previous["shipping_methods"] and not quote.get("unavailable")
+    if not is_same or compute_quote_total(quote, agreed.method_index).total_minor > agreed.total_minor:
+        raise InvalidInputError("Your stock or shipping no longer allows this total. Contact the customer.")
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _discount_to(total: OrderTotal, target_minor: int) -> list[QuoteLine]:
+    """Return the lines with a discount that lowers the total to the target, as far as the goods' price allows."""
+    weights = [0 if line.is_deposit else line.gross_minor - line.allowance_minor for line in total.lines]
+    discount_minor = min(total.total_minor - target_minor, sum(weights))
+    parts = allocate_by_weight(discount_minor, weights) if discount_minor else weights
+    return [
+        replace_price(line.quoted, discount_line(line, part_minor, is_before_tax=False)) if part_minor else line.quoted
+        for line, part_minor in zip(total.lines, parts, strict=True)
+    ]
+
+
 def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
     """Write off an unpaid sale or, if the goods are still here, end it as expired. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
@@ -382,6 +420,7 @@ OPERATIONS = (
     mutation(CreateOrder, create_order),
     mutation(PreviewOrder, preview_order),
     mutation(CorrectCustomer, correct_customer),
+    mutation(HonorPrice, honor_price),
     mutation(CloseOrder, close_order),
     mutation(WriteOffOrder, write_off_order),
     query(ListCustomers, list_customers),

@@ -45,7 +45,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import builder, issuing, signed_accounts
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.legal import withdrawals
-from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading, offers
+from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading, offers, stalled_orders
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
@@ -123,6 +123,9 @@ def build_order_view(
         # The seller has named the shipping in their quote, so show the total that the buyer compares.
         method = order.quote["shipping_methods"][0]
         total = compute_quote_total(order.quote, 0)
+    elif side is OrderSide.SELLER and order.quote and (agreed := stalled_orders.find_agreed_total(order)):
+        method = order.quote["shipping_methods"][agreed.method_index]
+        total = compute_quote_total(order.quote, agreed.method_index)
     pending = order.pending_amendment
     delivery_date, delivery_hours = get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
@@ -169,7 +172,7 @@ def build_order_view(
         tax_exemption=order.exemption_category,
         vat_id=loading.get_buyer_vat_id(mailbox.tx, order),
         total=build_optional_price(total.total_minor, currency),
-        expected_total=_build_expected_total(mailbox.tx, thread_id, order) if side is OrderSide.BUYER else None,
+        expected_total=_build_expected_total(mailbox.tx, thread_id, order, side),
         net=build_optional_price(total.net_minor, currency),
         taxes=build_taxes(total, currency),
         tax_rates=_build_tax_rates(total, currency),
@@ -204,7 +207,10 @@ def build_order_view(
     )
 
 
-def _build_expected_total(tx: Transaction, thread_id: bytes, order: OrderState) -> PriceSchema | None:
+def _build_expected_total(tx: Transaction, thread_id: bytes, order: OrderState, side: OrderSide) -> PriceSchema | None:
+    if side is OrderSide.SELLER:
+        agreed = stalled_orders.find_agreed_total(order)
+        return None if agreed is None else build_optional_price(agreed.total_minor, order.currency)
     if order.status is not transitions.REQUESTED or not is_guest_party(order.buyer):
         return None
     limit = tx.table(OrderTable).get_price_limit(thread_id)

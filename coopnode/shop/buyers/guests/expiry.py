@@ -24,7 +24,7 @@ from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders import automatic_texts
+from coopnode.shop.orders import automatic_texts, stalled_orders
 from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.payments.status import (
     PREPAID_KINDS,
@@ -138,12 +138,13 @@ def awaits_repricing(order: OrderState) -> bool:
 
 
 def _get_approval_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
-    """Return when a quote ends that has been paid for, or has replaced a guest's order."""
+    """Return when a quote ends that has been paid for, or has replaced a guest's order or checkout."""
     if is_entered_by_seller(order) or group_buys.is_group_buy_share(order):
         return None
     was_placed = any(iter_events(order, OrderEventKind.PLACE_ORDER))
+    was_stalled = any(map(stalled_orders.is_notice, order.history))
     is_ended_by_collector = "joint_payment" in (order.request or {})
-    is_abandoned = was_placed and is_guest_party(order.buyer) and not is_ended_by_collector
+    is_abandoned = (was_placed or was_stalled) and is_guest_party(order.buyer) and not is_ended_by_collector
     if not is_abandoned and order.paid_minor <= order.refunded_minor:
         return None
     *_, quote = iter_events(order, OrderEventKind.QUOTE)

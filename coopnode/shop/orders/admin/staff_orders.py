@@ -23,6 +23,7 @@ from coopnode.shop.orders.rpc_schemas import (
     CreateOrder,
     CustomerDetails,
     GetOrder,
+    HonorPrice,
     ListCustomers,
     PreviewOrder,
     WriteOffOrder,
@@ -106,6 +107,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield new_page.form("", create_order, CreateOrder)
     yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
     page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
+    yield operation_route(admin, PATH + "/{order}/honor", HonorPrice, PATH + "/{order}?side=seller", ORDER_UPDATED)
     yield operation_route(admin, PATH + "/{order}/close", CloseOrder, PATH + "/{order}?side=seller", ORDER_UPDATED)
     yield operation_route(
         admin, PATH + "/{order}/write-off", WriteOffOrder, PATH + "/{order}?side=seller", ORDER_UPDATED

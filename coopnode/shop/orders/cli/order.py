@@ -122,6 +122,7 @@ def parse_customer_options(details: Mapping[str, str]) -> rpc_schemas.CustomerDe
 @click.option("--code", default="", help="Discount code.")
 @click.option("--discount", default="", help="Amount or percentage off this order, such as 3.00 or 10%.")
 @click.option("--account", default="", help="A company whose trade account applies.")
+@click.option("--purchase-order", default="", help="The customer's order or job number.")
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
 @click.option("--paid", is_flag=True, help="The customer has paid.")
@@ -155,6 +156,7 @@ def create_order(
             paid_by=paid_by or "",
             account=details["account"],
             discount=details["discount"],
+            purchase_order_number=details["purchase_order"],
         )
     )
     output.exit_if_json(view)
@@ -432,5 +434,6 @@ def _parse_line(text: str) -> tuple[str, Quantity]:
 
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
 add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
+add_operation(order, rpc_schemas.HonorPrice, print_order, "3f9a1c2e 24.50", broadcast=True)
 add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)
 add_operation(order, rpc_schemas.WriteOffOrder, print_order, "2027-00012 --date 2027-12-31", broadcast=True)

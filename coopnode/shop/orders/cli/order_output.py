@@ -137,6 +137,8 @@ def _print_amounts(view: rpc_schemas.OrderView) -> None:
         paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
         paid_text += f", refunded {view.refunded.text}" if view.refunded and view.refunded.minor else ""
         output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
+    if view.expected_total:
+        output.print_line(f"Agreed at checkout: {view.expected_total.text}")
     if view.purchase_order_number:
         output.print_line(f"Purchase order: {view.purchase_order_number}")
     if view.quote and view.status == "quoted":
