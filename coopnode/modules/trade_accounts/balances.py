@@ -145,8 +145,10 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
     else:
         kind = OrderEventKind.REFUND
         amount_minor = min(-row.balance_minor, row.prepaid_minor)
-    if amount_minor <= 0:
-        return None
+    return _build_credit_event(order, kind, amount_minor) if amount_minor > 0 else None
+
+
+def _build_credit_event(order: OrderState, kind: OrderEventKind, amount_minor: int) -> EventBody:
     payment_id = f"{PREPAID_ID_PREFIX}{len(order.payments)}"
     return {
         "event": kind.value,
@@ -167,7 +169,7 @@ def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
     left_minor = table.get_prepaid_minor(entry.customer_id)
     for row in table.list_open_orders(entry.customer_id):
         if left_minor <= 0:
-            return
+            break
         if row.balance_minor < 0 or not mailbox.can_auto_reply_in(row.thread_id):
             continue
         with suppress(NodeError):  # It is paid when its own handler next runs.
@@ -178,6 +180,29 @@ def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
                 body["paid_ms"] = min(paid_ms, mailbox.context.env.now_ms())
                 recording.send_seller_event(mailbox, order, body)
                 left_minor -= body["amount_minor"]
+    if entry.amount_minor > 0:
+        _offset_refunds(mailbox, entry)
+
+
+def _offset_refunds(mailbox: MessageBox, entry: CreditEntryRow) -> None:
+    """Turn refunds that are due into prepaid credit, as far as a top-up leaves other orders unpaid.
+
+    The balance that the customer pays is net of these refunds. Until then, the seller may still pay them out.
+    """
+    table = mailbox.tx.table(TradeAccountTable)
+    rows = [row for row in table.list_open_orders(entry.customer_id) if not row.is_held]
+    unpaid_minor = sum(max(0, row.balance_minor) for row in rows) - table.get_prepaid_minor(entry.customer_id)
+    for row in rows:
+        if row.balance_minor > 0 or not mailbox.can_auto_reply_in(row.thread_id):
+            continue
+        with suppress(NodeError):  # The refund stays due.
+            order = recording.load_sale(mailbox.tx, mailbox.context, row.thread_id)
+            surplus_minor = -order.balance_due_minor - payment_status.get_proposed_increase_minor(order)
+            amount_minor = min(surplus_minor, unpaid_minor)
+            if amount_minor > 0 and order.currency == entry.currency and payment_status.is_on_account(order):
+                refund = _build_credit_event(order, OrderEventKind.REFUND, amount_minor)
+                recording.send_seller_event(mailbox, order, refund)
+                unpaid_minor -= amount_minor
 
 
 def _get_owed_since_ms(order: OrderState, zone: tzinfo) -> int:

@@ -86,7 +86,7 @@ class TradeOrderRow(NamedTuple):
     """Whether the order waits for credit. It then does not count toward the balance."""
     balance_minor: int
     prepaid_minor: int
-    """The prepaid credit that the order has used."""
+    """The prepaid credit that the order has used; negative if its refund has paid other orders."""
     uninvoiced_since_ms: int | None
     """When goods were first shipped that await the monthly invoice."""
     invoices: str

@@ -115,3 +115,26 @@ def test_another_site_cannot_name_an_account(env: OrderEnvironment) -> None:
     env.post.deliver_all()
     assert [order["total"]["minor"] for order in env.list_orders("anna")["orders"]] == [1_000]
     assert get_amount(env, "balance") == 0
+
+
+@pytest.mark.parametrize(
+    ("amount", "due"), [("17.50", [0, 0, 0]), ("7.50", [0, 0, 1_000]), ("19", [-150, 0, 0]), ("20", [-250, 0, 0])]
+)
+def test_top_up_offsets_a_refund_as_far_as_needed(env: OrderEnvironment, amount: str, due: list[int]) -> None:
+    add_customer(env, credit_limit="100")
+    orders = [enter_order(env)["id"] for _ in range(3)]
+    env.send_event("anna", orders[0], "confirm_payment")
+    env.send_event("anna", orders[0], "receive_return", lines=[[0, 1]])
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount=amount)
+    assert [env.view_order("anna", order)["balance_due"]["minor"] for order in orders] == due
+    assert (get_amount(env, "balance"), get_amount(env, "prepaid")) == (sum(due), 0)
+
+
+def test_monthly_invoice_names_each_job(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100", monthly_invoice=True)
+    enter_order(env, purchase_order_number=" Job  17 ")
+    order = enter_order(env, purchase_order_number="PO-9")
+    env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)
+    invoice = load_invoice_file(env, "anna", order["id"])
+    assert b">Job 17<" in invoice
+    assert b">PO-9<" in invoice
