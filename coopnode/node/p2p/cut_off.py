@@ -60,10 +60,12 @@ class CutOffMonitor:
         if self._is_stopped:
             return self._since_ms
         env = self._context.env
+        connected = self.list_connected_members()
+        self._context.consensus.attendance.is_isolated = not connected
         if not count_other_members(self._context):
             self._since_ms = self._last_contact_ms = self._waiting_since_ms = None
             self._was_connected = False
-        elif self.list_connected_members():
+        elif connected:
             if self._since_ms is not None:
                 log.info("Connected to the co-op again")
             self._since_ms = None

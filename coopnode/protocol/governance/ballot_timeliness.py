@@ -1,7 +1,8 @@
 """Ballot lists: deciding which ballots arrived in time without a shared clock.
 
 When a poll closes by its own clock, each teller publishes a list of the ballots it has received. At most f tellers are
-faulty, so a ballot on f + 1 lists arrived in time.
+faulty, so a ballot on f + 1 lists arrived in time. With three tellers f is 0, so `drop_own_ballots` keeps them from
+vouching for themselves.
 
 Voters can change their vote, and a list holds only each voter's latest ballot. Each ballot therefore names those it
 replaces, and listing it counts as listing them too. See protocol/spec/voting.md.
@@ -41,6 +42,8 @@ class BallotList(Struct, frozen=True):
     """SHA-256 of the concatenated IDs."""
     ids: tuple[bytes, ...]
     """Sorted and unique."""
+    has_attended: bool = False
+    """Whether the teller says that ballots could reach it when the poll closed."""
 
 
 class BallotSelection(Struct, frozen=True):
@@ -154,7 +157,7 @@ def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collec
             ids = set(ids_by_hash[parts[0].get("base")]).difference(_split_ids(parts[0].get("removed_ids", b"")))
             ballot_list = make_ballot_list(ids.union(*(_split_ids(part["ids"]) for part in parts)))
             if ballot_list.list_hash == parts[0]["list_hash"] and len(ballot_list.ids) == parts[0]["count"]:
-                lists[teller] = ballot_list
+                lists[teller] = BallotList(ballot_list.list_hash, ballot_list.ids, parts[0].get("attended", False))
                 ids_by_hash[ballot_list.list_hash] = ballot_list.ids
     return lists
 
@@ -189,6 +192,24 @@ def find_missing_ballots(ballot_list: BallotList, ballots: Mapping[bytes, Ballot
     Fetch these ballots before calling `select_ballots`, or leave the list out if they are unavailable.
     """
     return tuple(ballot_id for ballot_id in ballot_list.ids if ballot_id not in ballots)
+
+
+def drop_own_ballots(
+    lists: Mapping[bytes, BallotList], ballots: Mapping[bytes, BallotRef | None], *, is_interim: bool
+) -> list[BallotList]:
+    """Return the lists, given by teller, each without its teller's ballots if another teller would have received them.
+
+    If none attended the deadline, a timely ballot looks like a backdated one, and stays. An interim count always drops
+    it, so that the poll is extended if it changes the result.
+    """
+    attendees = {teller for teller, ballot_list in lists.items() if is_interim or ballot_list.has_attended}
+    remaining = []
+    for teller, ballot_list in lists.items():
+        ids = set(ballot_list.ids)
+        if attendees - {teller}:
+            ids -= {ballot.ballot_id for ballot in ballots.values() if ballot is not None and ballot.voter == teller}
+        remaining.append(make_ballot_list(ids))
+    return remaining
 
 
 def select_ballots(

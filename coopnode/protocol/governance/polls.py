@@ -232,6 +232,14 @@ class PollState(Struct, frozen=True, dict=True):
         """Required number of voters including abstentions; at least one."""
         return self.rule.count_quorum(len(self.voters))
 
+    def needs_witness(self, teller_count: int) -> bool:
+        """Return whether a teller's own list may be too little evidence that they voted in time.
+
+        More than three tellers need two lists for any ballot. Of two, each could strike the other's ballot. So could a
+        thief strike the only objection to a request for keys.
+        """
+        return self.rules_version >= 2 and teller_count == 3 and not self.is_own_key_request
+
     @property
     def is_interim_count(self) -> bool:
         """Whether the next ballot count is held shortly before closing, to detect a late change of result."""

@@ -208,7 +208,11 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "ids": validation.packed_array(32, limits.BALLOT_LIST_PART_IDS),
         },
         slot_fields=("poll", "count_index", "part"),
-        optional={"base": _HASH, "removed_ids": validation.packed_array(32, limits.BALLOT_LIST_PART_IDS)},
+        optional={
+            "base": _HASH,
+            "removed_ids": validation.packed_array(32, limits.BALLOT_LIST_PART_IDS),
+            "attended": validation.boolean,
+        },
     ),
     # Listed ballots that other tellers' lists lack.
     EXHIBIT: StatementSchema(

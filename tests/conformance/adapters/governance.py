@@ -165,7 +165,14 @@ def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
         for item in inputs["ballots"]
     ]
     lists = [ballot_timeliness.make_ballot_list(map(unhex, item)) for item in inputs["lists"]]
-    chosen = ballot_timeliness.select_ballots(lists, {item.ballot_id: item for item in ballots}, inputs["tellers"])
+    by_id = {item.ballot_id: item for item in ballots}
+    if "authors" in inputs:
+        by_teller = {
+            unhex(teller): ballot_timeliness.BallotList(item.list_hash, item.ids, teller in inputs["attended"])
+            for teller, item in zip(inputs["authors"], lists, strict=True)
+        }
+        lists = ballot_timeliness.drop_own_ballots(by_teller, by_id, is_interim=inputs["preliminary"])
+    chosen = ballot_timeliness.select_ballots(lists, by_id, inputs["tellers"])
     return {
         "counted": [item.ballot_id.hex() for item in chosen.counted],
         "equivocators": [item.hex() for item in chosen.equivocators],

@@ -41,7 +41,11 @@ def op_ballot_lists(inputs: VectorInput) -> VectorOutput:
 
 def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
     ballots = {item["id"]: item for item in (parse_statement(unhex(data), "ballot") for data in inputs["ballots"])}
-    listed_ids = {unhex(item) for ids in inputs["lists"] for item in ids}
+    lists = list(inputs["lists"])
+    for index, teller in enumerate(inputs.get("authors", ())):
+        if inputs["preliminary"] or any(other != teller for other in inputs["attended"]):
+            lists[index] = [item for item in lists[index] if ballots[unhex(item)]["member"].hex() != teller]
+    listed_ids = {unhex(item) for ids in lists for item in ids}
 
     def supports(ids: list[str], target: dict[str, Any]) -> bool:
         for ballot in (ballots[unhex(name)] for name in ids):
@@ -59,7 +63,7 @@ def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
         orders = [
             ballot["order"]
             for ballot in voter_ballots
-            if sum(supports(ids, ballot) for ids in inputs["lists"]) > (inputs["tellers"] - 1) // 3
+            if sum(supports(ids, ballot) for ids in lists) > (inputs["tellers"] - 1) // 3
         ]
         highest = [item["id"] for item in voter_ballots if orders and item["order"] == max(orders)]
         if len(highest) == 1:

@@ -316,7 +316,7 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "time_zone": text_field(1, 64),
     },
     "proxy": {"holder": MEMBER},
-    "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
+    "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500), "attended": boolean},
 }
 
 

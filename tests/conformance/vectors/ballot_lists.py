@@ -50,6 +50,7 @@ def build_ballot_list_vectors() -> list[Vector]:
     halves: list[dict[str, Any]] = [{"part": number, "parts": 2, "ids": join_ids(number + 1)} for number in (0, 1)]
     delta: dict[str, Any] = {"base": one_two, "ids": join_ids(3), "removed_ids": join_ids(1)}
     add_lists("a list", "in one part", make_part(a, (1, 2)))
+    add_lists("an attended deadline", "the hash is the same", make_part(a, (1, 2), attended=True))
     add_lists("no ballots", "SHA-256 of nothing", make_part(a, ()))
     add_lists("two parts", "the later first", *(make_part(a, (1, 2), **half) for half in reversed(halves)))
     add_lists("half a list", "a part is missing", make_part(a, (1, 2), **halves[1]))
@@ -83,12 +84,18 @@ def build_ballot_list_vectors() -> list[Vector]:
         more = {"earlier": b"".join(map(get_object_id, earlier))} if earlier else {}
         return make_statement("ballot", name, {**fields, **more}, revision=revision, epoch=epoch)
 
-    def add_count(name: str, description: str, *listed: list[bytes], tellers: int = 4) -> None:
+    def add_count(name: str, description: str, *listed: list[bytes], tellers: int = 4, **more: Any) -> None:
         ballots = sorted({item for ballots in listed for item in ballots})
         id_lists = [to_hex_list(map(get_object_id, item)) for item in listed]
         vectors.append(
             make_vector(
-                name, description, "ballot_selection", ballots=to_hex_list(ballots), lists=id_lists, tellers=tellers
+                name,
+                description,
+                "ballot_selection",
+                ballots=to_hex_list(ballots),
+                lists=id_lists,
+                tellers=tellers,
+                **more,
             )
         )
 
@@ -111,4 +118,18 @@ def build_ballot_list_vectors() -> list[Vector]:
     add_count("equivocation in one list each", "what both name counts", [second], [other], [original])
     add_count("names another's ballot", "to no effect", [make_ballot(b, "no", 2, original)], [original], [])
     add_count("names a later one", "to no effect", [make_ballot(a, "no", 0, original)], [original], [])
+
+    def add_witnessed(
+        name: str, description: str, attended: list[str], *listed: list[bytes], preliminary: bool = False
+    ) -> None:
+        authors = to_hex_list(map(make_member_id, NAMES))
+        attendees = to_hex_list(map(make_member_id, attended))
+        add_count(name, description, *listed, tellers=3, authors=authors, attended=attendees, preliminary=preliminary)
+
+    add_witnessed("only in the voter's list", "another teller attended", [b], [original], [], [])
+    add_witnessed("nobody else attended", "the voter's list is enough", [a], [original], [], [])
+    add_witnessed("a preliminary count", "the voter's list is never enough", [], [original], [], [], preliminary=True)
+    add_witnessed("one witness", "counts, though it left early", [b], [original], [], [original])
+    add_witnessed("a change without a witness", "the earlier one counts", [b], [second], [original], [])
+    add_witnessed("equivocation without a witness", "retracts nothing", [b], [backdated], [original], [])
     return vectors

@@ -124,6 +124,7 @@ def test_when_a_poll_is_secret(size: int, rule: str, fields: dict[str, Any], exp
     else:
         poll = coop.open_poll(**fields)
         assert (poll.secret is not None, poll.is_interim_count, poll.allows_proxies) == (expected, *[not expected] * 2)
+        assert [poll.needs_witness(tellers) for tellers in (2, 3, 4)] == [False, poll.rules_version >= 2, False]
 
 
 def test_ballot_values_are_round_and_include_the_current_one() -> None:

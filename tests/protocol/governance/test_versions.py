@@ -21,7 +21,7 @@ pytestmark = pytest.mark.quick
 
 LATER_KINDS = {statements.SEAT}
 """The statements, and actions of the same name, that version 1 rejects."""
-LATER_FIELDS = {"ballot": {"final"}}
+LATER_FIELDS = {"ballot": {"final"}, "ballot_list": {"attended"}}
 """By kind of statement, the optional fields that version 1 rejects although they can be decoded."""
 
 

@@ -22,6 +22,7 @@ from msgspec import Struct, structs
 from coopnode.common.environment import Environment
 from coopnode.node.state import isolation, local_coop_state
 from coopnode.node.state.consensus import (
+    attendance,
     block_dates,
     double_votes,
     mempool,
@@ -124,6 +125,7 @@ class ConsensusEngine:
         self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
         self.catch_up = TellerCatchUp(self._member_id, is_clock_ahead)
+        self.attendance = attendance.AttendanceRecorder(self._member_id)
         self.ballot_counter = BallotCounter(self.publish_statement)
         self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement, wants_seat)
         self.trustee_service = TrusteeService(self.publish_statement, env.random_bytes)
@@ -306,6 +308,8 @@ class ConsensusEngine:
             return False
         validation = ValidationContext(tx, coop, self._env.now_ms())
         self.heartbeats.load_heartbeats(tx)
+        if self.heartbeats.is_node_running and coop.state.polls:
+            self.attendance.update(validation)
         old_rounds = self._sync_rounds(validation)
         calls = self._get_calls(validation, old_rounds).get(old_rounds.parent.block_id)
         is_silent = partial(self.heartbeats.is_silent, old_rounds.parent, now_ms=validation.now_ms)
@@ -608,12 +612,17 @@ class ConsensusEngine:
         return actions if actions and self.heartbeats.has_quorum(rounds.base_state, validation.now_ms) else []
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, ...]:
-        """Return the times of the next scheduled state change, the next ballot count and the trustees' deadlines."""
+        """Return the times of the next scheduled state change, the next ballot count and the polls' deadlines."""
         if self._deadline_cache[0] is not state:
             steps_ms = (poll.require_secret().deadline_ms for poll in list_waiting_polls(state))
             self._deadline_cache = (
                 state,
-                (scheduled_effects.next_due_ms(state) or NEVER_MS, self.ballot_counter.next_count_ms(state), *steps_ms),
+                (
+                    scheduled_effects.next_due_ms(state) or NEVER_MS,
+                    self.ballot_counter.next_count_ms(state),
+                    *steps_ms,
+                    *attendance.list_deadlines_ms(state),
+                ),
             )
         return self._deadline_cache[1]
 

@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from coopnode.node.state.consensus import attendance
 from coopnode.node.state.consensus.mempool import for_each_poll
 from coopnode.node.state.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.node.storage import Transaction
@@ -189,7 +190,7 @@ class BallotCounter:
             ballot_box = self._load_ballot_box(validation, poll)
             lists = self._get_named_lists(ballot_box, action)
             if lists:
-                ballots = _select_counted_ballots(ballot_box, lists.values(), len(validation.state.tellers))
+                ballots = _select_counted_ballots(ballot_box, poll, lists, len(validation.state.tellers))
             else:  # An early count has no lists, and a node that missed them often still has the right ballots.
                 ballots = _select_latest_ballots(ballot_box)
             return (
@@ -223,6 +224,7 @@ class BallotCounter:
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(validation, poll, ballot_box, statement)
         if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:
+            ballot_box.count_actions.clear()  # A list's hash does not cover its teller's attendance.
             ballot_box.lists = ballot_timeliness.assemble_ballot_lists(
                 ballot_box.list_statements, validation.state.tellers
             )
@@ -261,8 +263,9 @@ class BallotCounter:
         ids = ballot_timeliness.select_latest_ballot_ids(
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
+        attended = {"attended": True} if attendance.has_attended(validation.tx, poll) else {}
         for fields in ballot_timeliness.encode_list_parts(ids, bases, poll=poll.poll_id, count_index=poll.count_index):
-            yield self._publish(validation.tx, BALLOT_LIST, fields)
+            yield self._publish(validation.tx, BALLOT_LIST, fields | attended)
 
     def _publish_exhibits(
         self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, ids: Iterable[bytes]
@@ -301,7 +304,7 @@ class BallotCounter:
         if cache_key not in ballot_box.count_actions:
             if len(ballot_box.count_actions) == MAX_CACHED_COUNTS:
                 ballot_box.count_actions.clear()
-            ballots = _select_counted_ballots(ballot_box, lists.values(), len(validation.state.tellers))
+            ballots = _select_counted_ballots(ballot_box, poll, lists, len(validation.state.tellers))
             ballot_box.count_actions[cache_key] = build_count_action(poll, sorted(cache_key), ballots)
         return ballot_box.count_actions[cache_key]
 
@@ -314,10 +317,20 @@ def list_polls_to_count(validation: ValidationContext) -> list[PollState]:
 
 def _select_latest_ballots(ballot_box: BallotBox) -> list[SignedStatement]:
     """Return each voter's latest ballot among those that this node received in time, ordered by voter."""
-    return _select_counted_ballots(ballot_box, [ballot_timeliness.make_ballot_list(ballot_box.timely_ids)], 1)
+    return _select_listed_ballots(ballot_box, [ballot_timeliness.make_ballot_list(ballot_box.timely_ids)], 1)
 
 
 def _select_counted_ballots(
+    ballot_box: BallotBox, poll: PollState, lists: dict[bytes, BallotList], teller_count: int
+) -> list[SignedStatement]:
+    """Return the ballots that count by the tellers' lists, ordered by voter."""
+    evidence = list(lists.values())
+    if poll.needs_witness(teller_count):
+        evidence = ballot_timeliness.drop_own_ballots(lists, ballot_box.ballot_refs, is_interim=poll.is_interim_count)
+    return _select_listed_ballots(ballot_box, evidence, teller_count)
+
+
+def _select_listed_ballots(
     ballot_box: BallotBox, lists: Iterable[BallotList], teller_count: int
 ) -> list[SignedStatement]:
     """Return the ballots that enough tellers listed as received in time, ordered by voter."""

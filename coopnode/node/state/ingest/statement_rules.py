@@ -211,7 +211,7 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
     polls.check_ballot(ballot, poll)
     poll_lifecycle.check_countable(ballot, poll, validation.state)
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
-    deadline_ms = poll.closes_at_ms + parameters.get_int_parameter(validation.state.policy, "ballot_grace_ms")
+    deadline_ms = get_ballot_deadline_ms(poll, validation.state)
     if validation.now_ms > deadline_ms and not _is_awaited_by_sole_teller(ballot, poll, deadline_ms, validation):
         raise ProtocolError(
             RejectionReason.COUNT_IN_PROGRESS, "the poll is being tallied; the ballot is deferred in case it continues"
@@ -232,6 +232,11 @@ def _is_awaited_by_sole_teller(
     return all(ballot_list.fields["count_index"] != poll.count_index for ballot_list in lists)
 
 
+def get_ballot_deadline_ms(poll: PollState, state: CoopState) -> int:
+    """Return the time until which nodes accept a poll's ballots."""
+    return poll.closes_at_ms + parameters.get_int_parameter(state.policy, "ballot_grace_ms")
+
+
 def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
     """Return the time at which tellers list the ballots that they received: the poll's end plus a grace period."""
     assert poll.due_ms is not None
@@ -241,6 +246,8 @@ def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
 def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a teller's list of the ballots it received in time, or its republished copies of them."""
     poll = validation.state.require_open_poll(statement.fields["poll"])
+    if "attended" in statement.fields and poll.rules_version < 2:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'attended' needs rules version 2")
     if statement.fields["count_index"] < poll.count_index:
         raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")
     if statement.fields["count_index"] > poll.count_index:
