@@ -65,7 +65,13 @@ class EvidenceItem(Struct, frozen=True):
 
     message: DirectMessage
     presenter_id: bytes
-    has_receipt: bool
+    arrived_ms: int | None
+    """The time on the recipient's receipt, if one came with it."""
+
+    @property
+    def has_receipt(self) -> bool:
+        """Whether the recipient has signed for the message."""
+        return self.arrived_ms is not None
 
 
 def check_request(body: Mapping[str, Any]) -> None:
@@ -129,11 +135,11 @@ def _verify_item(
         return []
     messages.verify_direct_message(message, coop_id, identities[message.member_id])
     if receipt is None:
-        return [EvidenceItem(message, presenter_id, False)]
+        return [EvidenceItem(message, presenter_id, None)]
     packet = envelopes.decode_packet(receipt)
     envelopes.verify_packet(packet, coop_id, identities[get_party_member_id(message.recipients[0])])
     has_receipt = packet.kind == envelopes.RECEIPT and packet.fields["message_id"] == message.message_id
-    return [EvidenceItem(message, presenter_id, has_receipt)]
+    return [EvidenceItem(message, presenter_id, packet.fields["at_ms"] if has_receipt else None)]
 
 
 def prove_trade(
@@ -147,7 +153,7 @@ def prove_trade(
     proven = [
         sale
         for items in threads.values()
-        for sale in _derive_sales(_select_delivered(items), fee_at, now_ms)
+        for sale in _derive_sales(_select_delivered(items), fee_at, now_ms, _select_arrivals(items, now_ms))
         if sale.seller == seller
     ]
     return (
@@ -176,8 +182,20 @@ def _select_delivered(items: Sequence[EvidenceItem]) -> dict[bytes, list[DirectM
     }
 
 
+def _select_arrivals(items: Sequence[EvidenceItem], now_ms: int) -> sales.ArrivalTimes:
+    """Return when each message arrived. The author's receipt wins, since the recipient can sign another at any time."""
+    return {
+        item.message.message_id: item.arrived_ms
+        for item in sorted(items, key=lambda item: item.presenter_id == item.message.member_id)
+        if item.arrived_ms is not None and item.arrived_ms <= now_ms + sales.MAX_CLOCK_LEAD_MS
+    }
+
+
 def _derive_sales(
-    by_author: Mapping[bytes, Sequence[DirectMessage]], fee_at: Callable[[int], int], now_ms: int
+    by_author: Mapping[bytes, Sequence[DirectMessage]],
+    fee_at: Callable[[int], int],
+    now_ms: int,
+    arrivals: sales.ArrivalTimes,
 ) -> list[RecognizedSale]:
     first = next((sent[0] for sent in by_author.values() if sent and sent[0].starts_thread), None)
     if first is None:
@@ -186,8 +204,8 @@ def _derive_sales(
         merged = messages.merge_messages(by_author[first.recipients[0]], by_author[first.author])
         order = reducer.reduce_order(merged or [first])
         return [
-            *sales.derive_order_sales(first.thread_id, order, fee_at, now_ms),
-            *sales.derive_referral_sales(first.thread_id, order, now_ms),
+            *sales.derive_order_sales(first.thread_id, order, fee_at, now_ms, arrivals),
+            *sales.derive_referral_sales(first.thread_id, order, now_ms, arrivals),
         ]
     reports = []
     for message in by_author[first.author]:

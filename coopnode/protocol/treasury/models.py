@@ -18,7 +18,7 @@ class RecognizedSale(Struct, frozen=True):
     buyer: bytes
     for_guest: bool
     at_ms: int
-    """When the triggering message was sent, or the triggering period ended."""
+    """When the triggering message was sent or, if late, arrived; or when the triggering period ended."""
     currency: str
     net_minor: int
     """Excludes tax and shipping; negative for returns."""

@@ -1,13 +1,13 @@
 """Derive sales and their fees from an order's messages.
 
-Nothing extra is signed: seller and buyer process the same messages and get the same dates and amounts. A later return
-is a negative sale. See protocol/spec/treasury.md.
+Nothing extra is signed: seller and buyer process the same messages and receipts, and get the same dates and amounts.
+A later return is a negative sale. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any
 
@@ -39,10 +39,16 @@ ACCRUAL_DELAYS_MS: dict[OrderEventKind | None, int] = {
 """How long after an event the fee accrues at the latest. A seller who records nothing only postpones it."""
 MAX_CLOCK_LEAD_MS = DAY_MS
 """How far ahead of the recipient's clock a message that can produce a sale may be dated."""
+MAX_TRANSIT_MS = DAY_MS
+"""A message that arrives later than this may be backdated. A night offline does not change its date."""
 GROUP_BUY_LOOKBACK_DAYS = 8
 """A group buy share uses the lowest fee rate of this period, since the bulk order's quote may be that much older."""
 ROUNDING_ALLOWANCE_MINOR = 2
 """The part of a group buy share's price that may be due to rounding alone and incurs no fee."""
+
+ArrivalTimes = Mapping[bytes, int]
+"""When messages first reached their recipient, by message ID."""
+NO_ARRIVALS: ArrivalTimes = {}
 
 
 class _Checkpoint(Struct, frozen=True):
@@ -60,19 +66,31 @@ _Moment = tuple[int, int]
 """(time, position in the order's history). The end of a period has the position -1: before messages of that time."""
 
 
-def get_accrual_ms(order: OrderState) -> int | None:
+def is_late(message: DirectMessage, arrived_ms: int) -> bool:
+    """Return whether a message arrived so long after its stated time that this is not trusted."""
+    return arrived_ms > message.sent_at_ms + MAX_TRANSIT_MS
+
+
+def is_dated_by_arrival(order: OrderState) -> bool:
+    """Return whether an order's late messages count from their arrival, so that they cannot change a past statement."""
+    is_binding = order.is_centrally_billed and bool((order.quote or {}).get("binding_receipt"))
+    return is_binding or _is_collected_by_other(order)
+
+
+def get_accrual_ms(order: OrderState, arrivals: ArrivalTimes = NO_ARRIVALS) -> int | None:
     """Return when the order's fee accrued, or will accrue without further events. None until it is accepted."""
-    accrual = _get_accrual(order)
+    accrual = _get_accrual(order, arrivals)
     return None if accrual is None else accrual[0]
 
 
-def list_deadlines_ms(order: OrderState) -> list[int]:
+def list_deadlines_ms(order: OrderState, arrivals: ArrivalTimes = NO_ARRIVALS) -> list[int]:
     """Return the times, in ascending order, at which the order can produce a sale without a new message."""
-    return sorted({at_ms for at_ms in (get_accrual_ms(order), _get_delivery_ms(order)) if at_ms is not None})
+    deadlines_ms = get_accrual_ms(order, arrivals), _get_delivery_ms(order, arrivals)
+    return sorted({at_ms for at_ms in deadlines_ms if at_ms is not None})
 
 
 def derive_order_sales(
-    thread_id: bytes, order: OrderState, fee_at: Callable[[int], int], now_ms: int
+    thread_id: bytes, order: OrderState, fee_at: Callable[[int], int], now_ms: int, arrivals: ArrivalTimes = NO_ARRIVALS
 ) -> list[RecognizedSale]:
     """Return the sales and returns that result from an order up to *now_ms* or its last message, whichever is later.
 
@@ -84,7 +102,7 @@ def derive_order_sales(
     buyer = get_party_member_id(order.buyer)
     is_on_statement = order.is_centrally_billed or _is_collected_by_other(order)
     previous: tuple[int, ...] = (0, 0, 0, 0, 0)
-    for checkpoint in _iter_checkpoints(order, now_ms):
+    for checkpoint in _iter_checkpoints(order, now_ms, arrivals):
         amounts = _compute_amounts(checkpoint, fee_at)
         changes = [amount - before for amount, before in zip(amounts, previous, strict=True)]
         if any(changes):
@@ -98,7 +116,9 @@ def derive_order_sales(
     return sales
 
 
-def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> list[RecognizedSale]:
+def derive_referral_sales(
+    thread_id: bytes, order: OrderState, now_ms: int, arrivals: ArrivalTimes = NO_ARRIVALS
+) -> list[RecognizedSale]:
     """Return the billed commission of a storefront whose own node placed the order, and so needs no report of it."""
     referrer = (order.quote or {}).get("commission", {})
     curator = get_party_member_id(order.buyer)
@@ -107,7 +127,7 @@ def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> l
         return []
     amounts = (
         (checkpoint.at_ms, order.currency, commissions.calculate_due_commission_minor(checkpoint.order))
-        for checkpoint in _iter_checkpoints(order, now_ms)
+        for checkpoint in _iter_checkpoints(order, now_ms, arrivals)
     )
     commission_thread_id = commissions.derive_commission_thread_id(thread_id, seller, curator)
     return _list_commission_sales(commission_thread_id, curator, seller, order.number, amounts)
@@ -152,9 +172,20 @@ def _list_times_ms(messages: Iterable[DirectMessage]) -> list[int]:
     return list(accumulate((message.sent_at_ms for message in messages), max))
 
 
-def _list_first_events(order: OrderState) -> dict[OrderEventKind | None, _Moment]:
+def _list_event_times_ms(order: OrderState, arrivals: ArrivalTimes) -> list[int]:
+    """Like `_list_times_ms`, but a late message counts from its arrival if the order is dated that way."""
+    if not is_dated_by_arrival(order):
+        arrivals = NO_ARRIVALS
+    times_ms = []
+    for event in order.history:
+        arrived_ms = arrivals.get(event.message.message_id, 0)
+        times_ms.append(arrived_ms if is_late(event.message, arrived_ms) else event.message.sent_at_ms)
+    return list(accumulate(times_ms, max))
+
+
+def _list_first_events(order: OrderState, arrivals: ArrivalTimes) -> dict[OrderEventKind | None, _Moment]:
     """Return when each kind of event was first applied. A payment in another currency does not pay the order."""
-    times_ms = _list_times_ms(event.message for event in order.history)
+    times_ms = _list_event_times_ms(order, arrivals)
     return {
         event.kind: (times_ms[position], position)
         for position, event in reversed(list(enumerate(order.history)))
@@ -166,8 +197,8 @@ def _list_first_events(order: OrderState) -> dict[OrderEventKind | None, _Moment
     }
 
 
-def _get_accrual(order: OrderState) -> _Moment | None:
-    first_events = _list_first_events(order)
+def _get_accrual(order: OrderState, arrivals: ArrivalTimes) -> _Moment | None:
+    first_events = _list_first_events(order, arrivals)
     if OrderEventKind.ACCEPT not in first_events:
         return None
     triggers = (
@@ -178,22 +209,23 @@ def _get_accrual(order: OrderState) -> _Moment | None:
     return max(first_events[OrderEventKind.ACCEPT], min(triggers))
 
 
-def _get_delivery_ms(order: OrderState) -> int | None:
-    shipment = _list_first_events(order).get(OrderEventKind.SHIPMENT)
+def _get_delivery_ms(order: OrderState, arrivals: ArrivalTimes) -> int | None:
+    shipment = _list_first_events(order, arrivals).get(OrderEventKind.SHIPMENT)
     return None if shipment is None else shipment[0] + DELIVERY_PERIOD_MS
 
 
-def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
+def _iter_checkpoints(order: OrderState, now_ms: int, arrivals: ArrivalTimes) -> Iterator[_Checkpoint]:
     """Replay an order, and yield its state after each message and at each deadline from the accrual of its fee on."""
-    accrual = _get_accrual(order)
-    delivery_ms = _get_delivery_ms(order)
+    accrual = _get_accrual(order, arrivals)
+    delivery_ms = _get_delivery_ms(order, arrivals)
     messages = [event.message for event in order.history]
-    times_ms = _list_times_ms(messages)
+    times_ms = _list_event_times_ms(order, arrivals)
+    stated_times_ms = _list_times_ms(messages)  # A quote keeps its fee rate while the buyer is offline.
     until_ms = max([now_ms, *times_ms])
     if accrual is None or accrual[0] > until_ms:
         return
     moments = [(at_ms, position) for position, at_ms in enumerate(times_ms)]
-    moments += [(at_ms, -1) for at_ms in list_deadlines_ms(order) if at_ms <= until_ms]
+    moments += [(at_ms, -1) for at_ms in list_deadlines_ms(order, arrivals) if at_ms <= until_ms]
     state = OrderState(order.buyer, order.seller)
     quoted_ms = 0
     is_delivered = False
@@ -202,7 +234,7 @@ def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
         if position >= 0:
             quote_id = state.quote_id
             state = order_reducer.apply_message(state, messages[position])
-            quoted_ms = quoted_ms if state.quote_id == quote_id else at_ms
+            quoted_ms = quoted_ms if state.quote_id == quote_id else stated_times_ms[position]
         if state.number and state.is_centrally_billed:
             highest_total_minor = max(highest_total_minor, state.total.total_minor)
         has_period_ended = delivery_ms is not None and delivery_ms <= at_ms

@@ -138,7 +138,7 @@ def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None
 
 def _set_timer(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
-    deadlines_ms = sales.list_deadlines_ms(order)
+    deadlines_ms = sales.list_deadlines_ms(order, treasury_reporting.load_arrivals(tx, context, order))
     now_ms = context.env.now_ms()
     is_seller = get_party_member_id(order.seller) == context.member_id
     if is_seller and (deadline := expiry.get_expiry(tx, context, order)) is not None:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from coopnode.node.governance import parameter_history
+from coopnode.node.p2p.messaging import receipts
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -58,12 +59,20 @@ def _is_outside_coop(tx: Transaction, context: NodeContext, order: OrderState) -
     return bool(tx.meta.get_int(_get_outside_key(context.require_state(), quote.get("block", 0))))
 
 
+def load_arrivals(tx: Transaction, context: NodeContext, order: OrderState) -> sales.ArrivalTimes:
+    """Return when an order's messages arrived, if its sales depend on that."""
+    if not sales.is_dated_by_arrival(order):
+        return sales.NO_ARRIVALS
+    return receipts.load_arrival_times(tx, context.member_id, (event.message for event in order.history))
+
+
 def _derive_sales(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> list[RecognizedSale]:
     if _is_outside_coop(tx, context, order):
         return []
     now_ms = context.env.now_ms()
-    order_sales = sales.derive_order_sales(thread_id, order, partial(get_lowest_fee_bp, tx, context), now_ms)
-    return [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)]
+    arrivals = load_arrivals(tx, context, order)
+    order_sales = sales.derive_order_sales(thread_id, order, partial(get_lowest_fee_bp, tx, context), now_ms, arrivals)
+    return [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms, arrivals)]
 
 
 def _iter_due_orders(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, OrderState]]:

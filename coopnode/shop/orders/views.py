@@ -45,7 +45,15 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import builder, issuing, signed_accounts
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.legal import withdrawals
-from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading, offers, stalled_orders
+from coopnode.shop.orders import (
+    buyer_automation,
+    descriptions,
+    handlers,
+    loading,
+    offers,
+    stalled_orders,
+    treasury_reporting,
+)
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
@@ -187,7 +195,7 @@ def build_order_view(
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),
         expires_at_ms=None if deadline is None else deadline.at_ms,
-        statement_month=_get_statement_month(thread_id, order, mailbox.context.env.now_ms()),
+        statement_month=_get_statement_month(mailbox, thread_id, order),
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
@@ -504,11 +512,12 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderC
     )
 
 
-def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> int:
+def _get_statement_month(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:
     """Return the month (YYYYMM) of the co-op's billing statement that includes the order, or 0."""
     if not order.is_centrally_billed:
         return 0
-    order_sales = sales.derive_order_sales(thread_id, order, lambda _: 0, now_ms)
+    arrivals = treasury_reporting.load_arrivals(mailbox.tx, mailbox.context, order)
+    order_sales = sales.derive_order_sales(thread_id, order, lambda _: 0, mailbox.context.env.now_ms(), arrivals)
     return next((to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
 
 

@@ -13,6 +13,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.node.p2p.messaging import receipts
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -27,7 +28,7 @@ from coopnode.protocol.messaging.messages import (
 )
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.protocol.treasury import audits
+from coopnode.protocol.treasury import audits, sales
 from coopnode.protocol.treasury.audits import AUDIT, MAX_MESSAGES_PER_SIDE, RESPONSE_PERIOD_MS, EvidenceItem
 from coopnode.protocol.treasury.sales_reports import AccountEntry, TradeKey, parse_account_entry
 from coopnode.shop.orders import treasury_reporting
@@ -115,7 +116,7 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
         if now_ms < tx.messages.get_last_activity_ms(first.thread_id) + RESPONSE_PERIOD_MS:
             tx.messages.set_timer(first.thread_id, AUDIT, now_ms + RETRY_INTERVAL_MS)
         return
-    bodies = _build_response(tx, trade, requests[0].body["threads"] or _list_own_threads(tx, context, trade))
+    bodies = _build_response(tx, context, trade, requests[0].body["threads"] or _list_own_threads(tx, context, trade))
     for body in bodies[: MAX_MESSAGES_PER_SIDE - len(responses)]:
         mailbox.send(
             AUDIT, body, thread_id=first.thread_id, to=[first.author], seat=get_party_seat(first.recipients[0])
@@ -129,13 +130,17 @@ def _list_own_threads(tx: Transaction, context: NodeContext, trade: TradeKey) ->
     return [thread_id for thread_id, sale in rows if sale.seller == seller]
 
 
-def _build_response(tx: Transaction, trade: TradeKey, thread_ids: Iterable[bytes]) -> list[dict[str, Any]]:
+def _build_response(
+    tx: Transaction, context: NodeContext, trade: TradeKey, thread_ids: Iterable[bytes]
+) -> list[dict[str, Any]]:
     return audits.encode_response(
-        item for thread_id in sorted({*thread_ids}) for item in _iter_evidence(tx, trade, thread_id)
+        item for thread_id in sorted({*thread_ids}) for item in _iter_evidence(tx, context, trade, thread_id)
     )
 
 
-def _iter_evidence(tx: Transaction, trade: TradeKey, thread_id: bytes) -> Iterator[tuple[bytes, bytes | None]]:
+def _iter_evidence(
+    tx: Transaction, context: NodeContext, trade: TradeKey, thread_id: bytes
+) -> Iterator[tuple[bytes, bytes | None]]:
     """Yield an order's messages between the trade's members, with their receipts and without customer data."""
     thread = load_thread(tx, thread_id)
     if thread.first_message is None or thread.first_message.kind not in (ORDER_MESSAGE_KIND, COMMISSION):
@@ -143,8 +148,15 @@ def _iter_evidence(tx: Transaction, trade: TradeKey, thread_id: bytes) -> Iterat
     for sent in thread.by_author.values():
         for message in sent:
             if sorted(map(get_party_member_id, message.parties)) == sorted(trade[2:]):
-                recipient_id = get_party_member_id(message.recipients[0])
-                yield message.signed.to_bytes(), tx.messages.get_receipt(message.message_id, recipient_id)
+                yield message.signed.to_bytes(), _get_receipt(tx, context, message)
+
+
+def _get_receipt(tx: Transaction, context: NodeContext, message: DirectMessage) -> bytes | None:
+    """Return the other member's receipt, or ours for a late message, since one who backdated it would hide that."""
+    stored = tx.messages.get(message.message_id)
+    if message.member_id != context.member_id and stored is not None and sales.is_late(message, stored.at_ms):
+        return receipts.sign_receipt(tx, context, message.message_id, message.member_id, stored.at_ms)
+    return tx.messages.get_receipt(message.message_id, get_party_member_id(message.recipients[0]))
 
 
 # The treasurer
@@ -186,7 +198,7 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
         evidence += _verify(context, audit, member_id, responses)
     if own_id in members:
         thread_ids = [*_list_own_threads(tx, context, audit.trade), *(item.message.thread_id for item in evidence)]
-        evidence += _verify(context, audit, own_id, _build_response(tx, audit.trade, thread_ids))
+        evidence += _verify(context, audit, own_id, _build_response(tx, context, audit.trade, thread_ids))
     for member_id, (requests, _) in exchanges.items():
         presented = {item.message.thread_id for item in evidence if item.presenter_id == member_id}
         missing = sorted({item.message.thread_id for item in evidence} - presented)

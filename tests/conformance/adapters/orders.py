@@ -99,6 +99,13 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
     return {"billed": sum(sale.statement_minor for sale in sales)}
 
 
+def op_billing_time(inputs: VectorInput) -> VectorOutput:
+    thread = [messages.decode_direct_message(unhex(item)) for item in inputs["letters"]]
+    arrivals = {message.message_id: at_ms for message, at_ms in zip(thread, inputs["arrivals"], strict=True)}
+    sales = derive_order_sales(thread[0].thread_id, order_reducer.reduce_order(thread), lambda _: 0, 2**53, arrivals)
+    return {"at_ms": next(sale.at_ms for sale in sales if sale.statement_minor)}
+
+
 def order_to_json(order: OrderState) -> VectorOutput:
     return {
         "status": order.status.value,

@@ -1033,6 +1033,21 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
     return {"billed": totals[-1] - min(order["paid"] - order["refunded"], max(totals))}
 
 
+def op_billing_time(inputs: VectorInput) -> VectorOutput:
+    day_ms = 86_400_000
+    messages = [parse_message(unhex(item)) for item in inputs["letters"]]
+    is_binding = reduce_order(messages)[0]["quote"].get("binding_receipt")
+    delays_ms = {"shipment": 14 * day_ms, "receive": 0}
+    time_ms = 0
+    deliveries_ms = []
+    for message, arrived_ms in zip(messages, inputs["arrivals"], strict=True):
+        is_late = arrived_ms - message["sent_ms"] > day_ms
+        time_ms = max(time_ms, arrived_ms if is_binding and is_late else message["sent_ms"])
+        if message["body"]["event"] in delays_ms:
+            deliveries_ms.append(time_ms + delays_ms[message["body"]["event"]])
+    return {"at_ms": min(deliveries_ms)}
+
+
 # Allocation
 
 

@@ -587,10 +587,21 @@ def build_billing_vectors() -> list[Vector]:
             overpaid.from_seller("receive_return", lines=[[0, 1]]),
         ),
     ]
-    return [
+    vectors = [
         make_vector(f"billing: {name}", description, "order_billing", letters=[data.hex() for data in thread.messages])
         for name, description, thread in cases
     ]
+    day_ms = 86_400_000
+    for name, description, thread, delay_ms in (
+        ("a day in transit", "the stated time counts", received, day_ms),
+        ("a late message", "its arrival counts", received, day_ms + 1),
+        ("a late shipment", "the 14 days start on arrival", shipped, 20 * day_ms),
+        ("late without a binding receipt", "the stated time counts", ship(on_statement=True), 20 * day_ms),
+    ):
+        letters = [data.hex() for data in thread.messages]
+        arrivals = [NOW_MS] * (len(letters) - 1) + [NOW_MS + delay_ms]
+        vectors.append(make_vector(f"billing: {name}", description, "billing_time", letters=letters, arrivals=arrivals))
+    return vectors
 
 
 def build_price_list_vectors() -> list[Vector]:

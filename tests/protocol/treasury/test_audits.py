@@ -11,6 +11,7 @@ import pytest
 from msgspec import structs
 
 from coopnode.protocol.crypto import signing
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -43,7 +44,7 @@ def harness() -> OrderHarness:
 
 
 def present(presenter_id: bytes, messages: Iterable[DirectMessage], *, has_receipt: bool = False) -> list[EvidenceItem]:
-    return [EvidenceItem(message, presenter_id, has_receipt) for message in messages]
+    return [EvidenceItem(message, presenter_id, message.sent_at_ms if has_receipt else None) for message in messages]
 
 
 def prove_fee(evidence: list[EvidenceItem]) -> int:
@@ -141,3 +142,19 @@ def test_malformed_bodies_are_rejected() -> None:
     for check in (audits.check_request, audits.check_response):
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             check({})
+
+
+@pytest.mark.parametrize(
+    ("authors_day", "recipients_day", "is_january"),
+    [(None, 20, False), (0, 20, True), (20, 0, False), (None, 99, True)],
+)
+def test_receipts_date_a_late_shipment(authors_day: int | None, recipients_day: int, is_january: bool) -> None:
+    harness = OrderHarness()
+    harness.place_order([ANVIL], PICKUP, quote_fields={"on_statement": True, "binding_receipt": True})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
+    evidence = present(SELLER_ID, harness.messages) + present(BUYER_ID, harness.messages)
+    for presenter_id, day in ((SELLER_ID, authors_day), (BUYER_ID, recipients_day)):
+        if day is not None:
+            evidence.append(EvidenceItem(harness.messages[-1], presenter_id, START_MS + day * DAY_MS))
+    january, _ = audits.prove_trade(TRADE, evidence, lambda _: 0, START_MS + 40 * DAY_MS)
+    assert january.billed_sales.charged_minor == (100_000 if is_january else 0)

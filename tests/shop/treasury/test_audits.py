@@ -16,7 +16,7 @@ from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.treasury import audits
 from coopnode.shop.orders import buyer_automation, treasury_reporting
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT, PriceLimit
-from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
@@ -187,3 +187,15 @@ def test_leaving_cancels_no_debt(transport: FakeTransport, name: str) -> None:
     publish_all_accounts(transport)
     leave(transport, name)
     assert list_outstanding(transport) == [118_000, -119_000]
+
+
+def test_hiding_the_receipt_does_not_prove_a_backdated_sale(transport: FakeTransport) -> None:
+    net = transport.net
+    set_policy(net, "central_billing", "yes")
+    order = buy_anvil(transport)
+    net.run_operation("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
+    transport.is_lost = lambda source, target: (source, target) == ("bert", "anna")
+    pass_days(transport, 20)
+    publish_all_accounts(transport)
+    request_proof(transport)
+    assert list_outstanding(transport) == [-1_000], "anna owes the fee that she admits, and bert nothing"

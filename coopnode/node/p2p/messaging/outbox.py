@@ -166,8 +166,8 @@ def record_delivery_results(
                 receipt = receipts.verify_receipt(
                     coop, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )
-                if not recovery.record_receipt(tx, receipt):
-                    detail = f"{DeliveryFailure.REJECTED}: an earlier copy of their node answered"
+                if not recovery.record_receipt(tx, receipt, now_ms):
+                    detail = f"{DeliveryFailure.REJECTED}: an earlier copy of their node answered, or a clock is wrong"
                     raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             else:
                 tx.messages.mark_delivered(entry.message_id, entry.member_id, None)

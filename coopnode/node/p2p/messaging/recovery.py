@@ -13,6 +13,8 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import statements
 from coopnode.protocol.messaging.envelopes import MessagePacket
+from coopnode.protocol.messaging.messages import decode_direct_message
+from coopnode.protocol.treasury import sales
 
 LAST_COUNTED_KEY = "last_counted_message"
 
@@ -41,12 +43,19 @@ def predates_restore(tx: Transaction, member_id: bytes, epoch: int) -> bool:
     return contact is not None and "recover_since_ms" in contact.fields and epoch < contact.epoch
 
 
-def record_receipt(tx: Transaction, receipt: MessagePacket) -> bool:
+def record_receipt(tx: Transaction, receipt: MessagePacket, now_ms: int) -> bool:
     """Store a verified receipt, and return whether that completes the message's delivery.
 
     It does not if a lost machine or a thief signed it: the member's request to resend can overtake such a receipt.
+    A receipt from the future is ignored, because it would postpone a bill.
     """
     message_id = receipt.fields["message_id"]
+    arrived_ms = receipt.fields["at_ms"]
+    if arrived_ms > now_ms + sales.MAX_CLOCK_LEAD_MS:
+        return False
+    stored = tx.messages.get(message_id)
+    if stored is not None and sales.is_late(message := decode_direct_message(stored.data), arrived_ms):
+        tx.messages.set_timer(message.thread_id, message.kind, now_ms)  # Its sales may belong to a later month.
     if predates_restore(tx, receipt.member_id, receipt.epoch):
         tx.messages.save_receipt(message_id, receipt.member_id, receipt.to_bytes())
         return False

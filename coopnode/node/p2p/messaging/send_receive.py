@@ -323,7 +323,7 @@ class MessageBox:
             self._relay.store(envelope)
             return STORED, b""
         if envelope.kind == RECEIPT:
-            recovery.record_receipt(self.tx, envelope)
+            recovery.record_receipt(self.tx, envelope, self.context.env.now_ms())
             return RECEIVED, b""
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
@@ -334,7 +334,9 @@ class MessageBox:
         message_id = envelope.fields["message_id"]
         now_ms = self.context.env.now_ms()
         self.tx.jobs.delete(kind=INBOX_JOB, key=message_id.hex())
-        receipt = receipts.sign_receipt(self.tx, self.context, message_id, envelope.member_id, now_ms)
+        stored = self.tx.messages.get(message_id)
+        arrived_ms = now_ms if stored is None else stored.at_ms  # Both sides date sales by it, so it must not vary.
+        receipt = receipts.sign_receipt(self.tx, self.context, message_id, envelope.member_id, arrived_ms)
         if from_relay:
             self.tx.messages.enqueue(message_id, envelope.member_id, now_ms, receipt)
             self.tx.post_commit.has_outgoing_messages = True
@@ -350,7 +352,12 @@ class MessageBox:
         is_own = message.member_id == context.member_id
         first_received_ms = self._get_first_received_ms(envelope, message, coop)
         existing_id = tx.messages.get_id_at(message.thread_id, message.author, message.number)
-        if existing_id == message.message_id or tx.messages.is_thread_deleted(message.thread_id):
+        if existing_id == message.message_id:
+            is_from_author = message.member_id == envelope.member_id
+            if is_from_author and receipts.correct_arrival_time(tx, message, first_received_ms, context.env.now_ms()):
+                self.dispatch(message.kind, message.thread_id)
+            return
+        if tx.messages.is_thread_deleted(message.thread_id):
             return
         if not is_own and message.member_id != envelope.member_id:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "a message must be sent by its author or returned to them")
@@ -422,7 +429,7 @@ class MessageBox:
         sender, to = (other, own_id) if is_own else (own_id, other)
         receipt = receipts.verify_receipt(coop, data, message.message_id, sender=sender, to=to)
         if is_own:
-            recovery.record_receipt(self.tx, receipt)
+            recovery.record_receipt(self.tx, receipt, self.context.env.now_ms())
         return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
 
     def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:

@@ -105,6 +105,10 @@ class MessageTable(Table):
         sql = "SELECT message_id, at_ms FROM messages WHERE thread = ? AND id >= ?"
         return dict(self._execute(sql, (thread_id, first_seq)).fetchall())
 
+    def set_time(self, message_id: bytes, at_ms: int) -> None:
+        """Correct when a message was first received."""
+        self._execute("UPDATE messages SET at_ms = ? WHERE message_id = ?", (at_ms, message_id))
+
     def list_after(self, thread_id: bytes, seq: int) -> list[tuple[int, bytes]]:
         """Return (sequence number, message) for a thread's messages stored after *seq*."""
         return list(
