@@ -118,6 +118,44 @@ def test_member_who_has_left_finishes_open_orders(make_shop: ShopMaker) -> None:
     wait_for_order(anna, canceled_by_buyer, "canceled")
 
 
+@pytest.mark.parametrize("is_reachable", [True, False], ids=["buyer_behind_router", "leaver_behind_router"])
+def test_former_member_finishes_orders_with_new_keys(
+    make_shop: ShopMaker, tmp_path: Path, *, is_reachable: bool
+) -> None:
+    anna = make_shop("anna", **({} if is_reachable else BEHIND_ROUTER))
+    bert = make_shop("bert", **(BEHIND_ROUTER if is_reachable else {}))
+    shops = [anna, bert] if is_reachable else [bert, anna]
+    sheet = create_sheet(anna)
+    start_all(shops)
+    create_coop(shops)
+    anna.rpc("stock.add", sku="1", listing={"title": "Bread", "price_minor": 250, "currency": "EUR"})
+    wait_for_sync(shops)
+    lost, after_restore, after_rotation = orders = [buy(bert, "anna", "1") for _ in range(3)]
+    for order in orders:
+        wait_for_order(bert, order)
+    anna.cli("coop", "leave", "--yes")
+    wait_until(lambda: all("'left'" in str(shop.rpc("coop.roster")) for shop in shops), "anna to leave")
+    anna.cli("backup", str(tmp_path / "anna.backup"))
+    bert.rpc("order.submit_action", order=lost, action="cancel")
+    wait_for_order(anna, lost, "canceled")
+    anna.stop()
+
+    new = make_shop("new")
+    shutil.rmtree(new.home)
+    restore(new, sheet, str(tmp_path / "anna.backup"))
+    new.start()
+    if is_reachable:  # She cannot dial Bert, who finds out when he writes.
+        bert.rpc("order.submit_action", order=after_restore, action="comment", data={"text": "Any news?"})
+    wait_for_order(new, lost, "canceled")
+    sender, recipient = (bert, new) if is_reachable else (new, bert)
+    sender.rpc("order.submit_action", order=after_restore, action="cancel")
+    wait_for_order(recipient, after_restore, "canceled")
+
+    new.rpc("key.rotate")
+    sender.rpc("order.submit_action", order=after_rotation, action="cancel")
+    wait_for_order(recipient, after_rotation, "canceled")
+
+
 def test_founder_who_has_left_keeps_selling_and_follows_new_addresses(make_shop: ShopMaker) -> None:
     anna, bert, cora = shops = start_hub_coop(make_shop)
     for shop, title in ((anna, "Bread"), (bert, "Bolt")):

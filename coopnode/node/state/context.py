@@ -30,6 +30,7 @@ from coopnode.node.state import (
     grace_period,
     invitation_secrets,
     keystore,
+    last_contacts,
     local_coop_state,
     restore_detection,
     sheet_replacement,
@@ -732,11 +733,10 @@ class NodeContext:
         self, tx: Transaction, endpoints: Sequence[str], messaging_fields: Mapping[str, Any] = NO_MESSAGING_FIELDS
     ) -> None:
         """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
-        if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
+        if not (self.is_member or self.has_left) or self.publisher.phase is PublisherPhase.HALTED:
             return
         if not self.publisher.can_sign(tx, self.require_coop()):
             return
-        self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), "software": __version__, **messaging_fields}
         fields |= versions.build_report(self.require_coop().state)
         if self.scope.replica is not ReplicaMode.FULL:
@@ -744,11 +744,22 @@ class NodeContext:
         site = self.config.public_url.rstrip("/")
         if self.config.hosting_url and site.count("/") == 2:  # A path is part of the host's site.
             fields["site"] = site
+        if self.has_left:
+            self._update_last_contact(tx, fields)
+            return
+        self._request_rename(tx)
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
             statement = statements.decode_statement(item.data)
             if statement.kind == statements.CONTACT and statement.fields == fields:
                 return
         tx.post_commit.own_items.append(self.consensus.publish_statement(tx, statements.CONTACT, fields))
+
+    def _update_last_contact(self, tx: Transaction, fields: dict[str, Any]) -> None:
+        """Sign a former member's changed contact, which travels in contact bundles instead of gossip."""
+        previous = last_contacts.load_contact(tx, self.member_id)
+        if previous is None or statements.decode_statement(previous).fields != fields:
+            contact = self.consensus.sign_statement(tx, statements.CONTACT, fields)
+            last_contacts.update_contact(tx, self.require_coop(), contact)
 
     def _request_rename(self, tx: Transaction) -> None:
         """Ask the tellers to record the configured name, unless it is recorded, requested or another member's."""

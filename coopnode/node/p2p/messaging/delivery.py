@@ -90,7 +90,7 @@ class MessageDeliveryService:
         context = self._host.context
 
         def publish(tx: Transaction) -> None:
-            if not context.is_member:
+            if not (context.is_member or context.has_left):
                 return
             fields = build_messaging_fields(tx, context)
             if self._circuit_relays:
@@ -107,9 +107,11 @@ class MessageDeliveryService:
 
     async def run(self) -> None:
         """Deliver due messages until cancelled."""
+        announcer = contact_exchange.ContactAnnouncer(self._host, self._client)
         background_tasks = [
             self._host.context.tasks.start("relay polling", self._poll_relays_loop),
             self._host.context.tasks.start("message maintenance", self._maintenance_loop),
+            self._host.context.tasks.start("contact announcements", announcer.run),
         ]
         try:
             while True:
@@ -193,11 +195,8 @@ class MessageDeliveryService:
                     await self._host.write_without_sync(
                         lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
                     )
-            is_delivered = any(status == messaging_envelopes.RECEIVED for status, _ in results)
-            if context.has_left and not is_delivered:
-                await contact_exchange.fetch_contact(self._host, self._client, batch)
-            elif context.is_member and results and context.require_coop().is_former_member(batch.member_id):
-                await contact_exchange.send_own_contact(self._host, self._client, batch)
+            if context.has_left or context.require_coop().is_former_member(batch.member_id):
+                await contact_exchange.exchange_contacts(self._host, self._client, batch, results)
         except Exception:  # the messages remain due and will be retried
             log.exception("Message delivery failed")
             await asyncio.sleep(RETRY_DELAY_S)

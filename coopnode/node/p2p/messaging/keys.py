@@ -25,7 +25,10 @@ def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
     for later, earlier in pairwise(stored_keys):
         if later.created_at_ms + RELAY_RETENTION_MS + DAY_MS < now_ms:
             tx.relay.delete_key(earlier.key_id)
-    is_current = stored_keys and now_ms < stored_keys[0].created_at_ms + ENCRYPTION_KEY_ROTATION_MS
+    # A former member keeps their key, because members with release 0.3 would never learn the next.
+    is_current = stored_keys and (
+        context.has_left or now_ms < stored_keys[0].created_at_ms + ENCRYPTION_KEY_ROTATION_MS
+    )
     if is_current and _decrypt_private_key(context, stored_keys[0]) is not None:
         return stored_keys[0].public
     return add_key(tx, context)

@@ -72,7 +72,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         return web.Response(body=messaging_envelopes.encode_packet_batch(stored), content_type=MSGPACK)
 
     async def get_contact(request: web.Request) -> web.Response:
-        """Return what a former member needs to reach a current one."""
+        """Return the keys and addresses of a current or former member."""
         require_roster_entry(node, request, is_current=False)
         bundle = await node.read(
             contact_exchange.encode_bundle, node.context, bytes.fromhex(request.match_info["member"])
@@ -80,9 +80,9 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         return web.Response(body=bundle, content_type=MSGPACK)
 
     async def receive_contact(request: web.Request) -> web.Response:
-        """Accept a member's contact if this node has left. Members get contacts by gossip, which has quotas."""
-        require_roster_entry(node, request, is_current=True)
-        if node.context.has_left:
+        """Accept keys and addresses that gossip does not carry, because the sender or this member has left."""
+        sender = require_roster_entry(node, request, is_current=False)
+        if node.context.has_left or require_coop(node).is_former_member(sender.member_id):
             await node.write(contact_exchange.import_bundle, node.context, await _read_body(request))
         return web.Response()
 

@@ -259,17 +259,14 @@ class ConsensusEngine:
             else blocks.encode_certificate(new_part.blocks, new_part.finals, new_part.calls),
         )
 
-    def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
-        """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast.
-
-        Pass a `revision` from `next_revision` if the fields depend on it.
-        """
+    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> SignedStatement:
+        """Sign a statement without storing it. See `publish_statement`."""
         # may start an epoch
         identity = self._publisher.keys.identity
         revision = revision or self.next_revision(tx)
         if statements.is_salted(kind):
             fields = {**fields, "salt": self._env.random_bytes(statements.SALT_BYTES)}
-        statement = statements.sign_statement(
+        return statements.sign_statement(
             kind,
             member_id=identity.member_id,
             epoch=self._publisher.get_epoch(tx),
@@ -278,6 +275,13 @@ class ConsensusEngine:
             seed=self._publisher.keys.signing_seed,
             fields=fields,
         )
+
+    def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
+        """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast.
+
+        Pass a `revision` from `next_revision` if the fields depend on it.
+        """
+        statement = self.sign_statement(tx, kind, fields, revision)
         result = self._ingest.ingest(tx, ItemKind.STATEMENT, statement.signed.to_bytes())
         if result.item is None:
             raise ProtocolError(result.reason or RejectionReason.SUPERSEDED, result.detail)
