@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import chain
+from itertools import chain, islice
 
 import msgspec
 
@@ -32,6 +32,7 @@ from coopnode.node.state.hooks import list_warnings, profile_changed
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import PAGE, PROFILE, PROFILE_KEY, decode_record
+from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.state import DORMANT
 
 
@@ -89,7 +90,7 @@ def _list_recovery_warnings(tx: Transaction, context: NodeContext) -> list[str]:
 
 
 def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:
-    """Return warnings if this member is dormant (cannot vote), others are leaving or the tellers' term is ending."""
+    """Return warnings if this member is dormant (cannot vote), members are leaving or the tellers' term is ending."""
     if context.coop is None:
         return []
     state = context.coop.state
@@ -99,6 +100,15 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
         warnings.append(
             _("Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it.")
         )
+    for notice in islice(tx.gossip_items.list_statements(statements.LEAVE.encode()), MAX_NAMES):
+        if context.is_member:
+            name = context.get_trading_names(tx).get_name(notice.member_id)
+            warnings.append(
+                _(
+                    "{member} has given notice to leave. The notice period starts once the tellers record it.",
+                    member=name,
+                )
+            )
     departures = sorted((time_ms, member_id) for member_id, time_ms in state.departures.items())
     for time_ms, member_id in departures[:MAX_NAMES]:
         if context.is_member and member_id != context.member_id:  # Our own notice is an alert.
