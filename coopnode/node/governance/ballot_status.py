@@ -58,6 +58,8 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         return _build_status("not_counted", text, last_cast)
     if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
         return _describe_decrypting(tx, poll, member_id)
+    if context.has_left:
+        return _describe_after_leaving(_load_last_cast(tx, poll_id))
     state = governance.get_state(poll_id)
     can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_state())
     is_open = state == "open" or (state == "notice" and can_close_early)
@@ -90,7 +92,7 @@ def describe_unanswered_nominations(tx: Transaction, context: NodeContext, poll:
 
 def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[UnconfirmedBallot]:
     """Return a warning for each of this member's ballots that is not known to have reached enough tellers."""
-    if context.coop is None:
+    if context.coop is None or context.has_left:
         return []
     state = context.coop.state
     now_ms = context.env.now_ms()
@@ -137,6 +139,14 @@ def _describe_decrypting(tx: Transaction, poll: PollState, member_id: bytes) -> 
         return _build_status("delivered", _("Your ballot is among those whose totals are being decrypted."), last_cast)
     stage: BallotStage = "not_cast" if last_cast is None else "not_counted"
     return _build_status(stage, _("The final count includes no ballot from you."), last_cast)
+
+
+def _describe_after_leaving(last_cast: SignedStatement | None) -> BallotStatus:
+    """Describe a former member's ballot. Their node will not get the count."""
+    if last_cast is None:
+        return _build_status("not_cast", _("You are no longer a member, so you cannot vote."))
+    text = _("Your ballot counts if it reached the tellers before your membership ended.")
+    return _build_status("unconfirmed", text, last_cast)
 
 
 def _load_last_cast(tx: Transaction, poll_id: bytes) -> SignedStatement | None:

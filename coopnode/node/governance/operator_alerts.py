@@ -199,7 +199,8 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
             "`coopnode key rotate --recovery`, which also cancels it.",
             time=format_datetime(leaves_at_ms),
         )
-        yield OperatorAlert(text, code="leaving")
+        advice = _("Vote before your membership ends: those ballots still count.")
+        yield OperatorAlert(f"{text} {advice}", code="leaving")
     for proposal in _iter_proposals_about_us(tx, context):
         poll = state.polls.get(proposal.statement_id)
         effect = proposal.effect

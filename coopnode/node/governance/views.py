@@ -196,6 +196,8 @@ class GovernanceView:
 
     def list_awaiting_ballot(self) -> list[schemas.ProposalSchema]:
         """Return the polls in which this member is eligible and has not voted, or their early ballot is void."""
+        if self._context.has_left:
+            return []
         member_id = self._context.member_id
         open_polls = filter(self._expects_ballot, self._state.polls.values())
         awaiting = [

@@ -30,8 +30,9 @@ CHARTERS = {
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
 _REACTIVATED = "You are an active member again as soon as the co-op has recorded this, usually within seconds."
 _AFTER_LEAVING = (
-    "Afterward, your site sells only your own products, and open orders go on while this node runs. The members stop "
-    "keeping your backup, so set 'backup_directory' or run `coopnode backup FILE`."
+    "Vote before your membership ends (`coopnode vote list`): those ballots still count. Afterward, you cannot vote, "
+    "your site sells only your own products, and open orders go on while this node runs. The members stop keeping "
+    "your backup, so set 'backup_directory' or run `coopnode backup FILE`."
 )
 SHORT_ID_LENGTH = 12
 

@@ -136,18 +136,20 @@ def _iter_key_actions(validation: ValidationContext) -> Iterator[Action]:
 def _awaits_count(validation: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
     """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
 
-    Recording the key would void a ballot that they can no longer cast again, only because the count is late. But a key
-    change that voids a `rekey` never waits, or a thief could hold it back with a ballot until that poll has passed.
+    Recording the key would void a ballot that they can no longer cast again, only because the count is late. For a
+    former member, that is true of open polls too. But a key change that voids a `rekey` never waits, or a thief could
+    hold it back with a ballot until that poll has passed.
     """
     open_effects = (poll.effect for poll in validation.state.polls.values())
     if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
         return False
     key_change = validation.tx.gossip_items.get_by_id(key_change_id)
     changed_ms = 0 if key_change is None else key_change.received_ms
+    has_left = validation.coop.is_former_member(member_id)
     return any(
         ballot.member_id == member_id
         for poll in validation.state.polls.values()
-        if poll.due_ms is not None and poll.closes_at_ms <= changed_ms
+        if poll.due_ms is not None and (has_left or poll.closes_at_ms <= changed_ms)
         for ballot in validation.iter_statements(poll.poll_id, statements.BALLOT)
     )
 
