@@ -72,7 +72,7 @@ class ShippingTerms:
         return not country or not destinations or country in destinations
 
     def _serves(self, postcode: str) -> bool:
-        postcode = normalize_postcode(re.sub(r"^(\d{5})-\d{4}$", r"\1", postcode))  # ZIP+4
+        postcode = normalize_postcode(re.sub(r"^(\d{5})[ -]\d{4}$", r"\1", postcode))  # ZIP+4
         names = [postcode]
         if british := _BRITISH_POSTCODE.fullmatch(postcode):
             names += [british["area"], british["district"], f"{british['district']} {british['sector']}"]

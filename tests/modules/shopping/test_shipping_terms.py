@@ -43,3 +43,9 @@ def test_policy_without_fee_is_not_a_shipping_method(value: dict[str, Any]) -> N
 def test_method_key_is_normalized_and_bounded() -> None:
     assert shipping_terms.derive_shipping_key("Cargo  Bike") == shipping_terms.derive_shipping_key("cargo bike")
     assert len(shipping_terms.derive_shipping_key("ß" * 500)) <= 96
+
+
+@pytest.mark.parametrize("postcode", ["78701", "78701-1234", "78701 1234"])
+def test_zip_code_matches_by_its_first_part(postcode: str) -> None:
+    assert make_method(postcodes=("78701",)).can_ship_to(None, "US", "US", postcode)
+    assert not make_method(postcodes=("78702",)).can_ship_to(None, "US", "US", postcode)
