@@ -51,7 +51,7 @@ def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: 
     if customer_id is None:
         return
     used_minor = _get_used_minor(order)
-    balance_minor = order.balance_due_minor
+    balance_minor = payment_status.get_debt_minor(order)
     if not is_on_account:  # Only what came from prepaid credit goes back to it.
         balance_minor = max(balance_minor, -used_minor) if is_debt or used_minor else 0
     is_granted = previous is not None and not previous.is_held and previous.balance_minor != 0
@@ -84,7 +84,7 @@ def _is_debt(tx: Transaction, context: NodeContext, order: OrderState, previous:
     """Return whether a customer with an account has got goods without paying by the method that they chose."""
     if not payment_status.has_buyer_goods(order) or order.is_centrally_billed or order.is_collected:
         return False
-    if order.balance_due_minor <= 0 or payment_status.is_awaiting_handover(order):
+    if payment_status.get_debt_minor(order) <= 0 or payment_status.is_awaiting_handover(order):
         return False
     if previous is not None and previous.balance_minor > 0:  # It outlasts the terms.
         return True

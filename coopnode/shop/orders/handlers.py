@@ -246,7 +246,7 @@ def _has_left_unpaid(order: OrderState) -> bool:
     if order.payment_method is None or payment_status.is_settled_separately(order) or order.pending_amendment:
         return False
     has_goods = payment_status.have_goods_left(order) and not payment_status.is_awaiting_handover(order)
-    return has_goods and order.balance_due_minor > 0
+    return has_goods and payment_status.get_debt_minor(order) > 0
 
 
 def _is_erasure_due(order: OrderState, customer: CustomerDetails) -> bool:

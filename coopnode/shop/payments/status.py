@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from typing import Final, Literal, TypeVar
 
 from msgspec import Struct
@@ -225,11 +225,23 @@ def is_negotiating(order: OrderState) -> bool:
     return order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)
 
 
+def get_debt_minor(order: OrderState) -> int:
+    """Return the order's balance without what the seller has refunded ahead of a return that is still requested."""
+    balance_minor = order.balance_due_minor
+    if balance_minor <= 0 or not order.refunded_minor or not any(line.returning for line in order.lines):
+        return balance_minor
+    events = iter_events(order, OrderEventKind.REQUEST_RETURN, OrderEventKind.WITHDRAW, OrderEventKind.REFUND)
+    since_request = dropwhile(lambda event: event.kind is OrderEventKind.REFUND, events)
+    refunded_minor = sum(event.body["amount_minor"] for event in since_request if event.kind is OrderEventKind.REFUND)
+    lines = tuple(replace(line, returned=line.returned + line.returning) for line in order.lines)
+    return max(0, balance_minor - max(0, refunded_minor), replace(order, lines=lines).balance_due_minor)
+
+
 def get_balance_minor(order: OrderState) -> int:
     """Return what the buyer owes or, if negative, gets back. They do not get back a late payment of a closed debt."""
     if is_negotiating(order):
         return 0
-    balance_minor = order.balance_due_minor - _get_unacknowledged_minor(order)
+    balance_minor = get_debt_minor(order) - _get_unacknowledged_minor(order)
     if balance_minor < 0 and (closed_at := find_closed_debt(order)):
         from coopnode.protocol.orders.reducer import reduce_order  # imported on first use to keep startup fast
 
@@ -313,7 +325,8 @@ def _get_prepayment_due_ms(order: OrderState, accepted_ms: int, due_days: int) -
 
 def list_open_invoices(order: OrderState) -> list[tuple[OrderInvoice, int]]:
     """Return the invoices that are not fully paid or credited, with the amount left. The oldest is paid first."""
-    remaining_minor = order.paid_minor - order.refunded_minor
+    advanced_minor = order.balance_due_minor - get_debt_minor(order)
+    remaining_minor = order.paid_minor - order.refunded_minor + advanced_minor
     invoices = []
     for invoice in order.invoices:
         amount_minor = get_uncredited_minor(order, invoice)
@@ -400,8 +413,8 @@ def get_amount_due_minor(order: OrderState) -> int:
         return get_balance_minor(order)
     open_minor = order.invoiced_minor - order.paid_minor + order.refunded_minor
     if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
-        return min(open_minor, order.balance_due_minor)
-    return order.balance_due_minor
+        return min(open_minor, get_debt_minor(order))
+    return get_debt_minor(order)
 
 
 def list_payment_links(order: OrderState) -> list[PaymentLink]:

@@ -279,3 +279,18 @@ def test_final_weight_alone_does_not_hold_up_a_prepaid_order(
     assert [shop.view_order(name, order)["is_awaiting_payment"] for name in ("anna", "bert")] == [is_held] * 2
     if not is_held:
         assert shop.send_event("anna", order, "shipment", status="ready")["balance_due"]["minor"] == 50
+
+
+@pytest.mark.parametrize(("paid_minor", "refund_minor"), [(2_380, 1_190), (2_380, 300), (2_000, 300), (1_000, 0)])
+def test_refund_ahead_of_a_return_is_not_asked_back(shop: OrderEnvironment, paid_minor: int, refund_minor: int) -> None:
+    order = pick_up(shop, ("PAN", 2))
+    shop.send_event("anna", order, "confirm_payment", amount_minor=paid_minor)
+    shop.send_event("anna", order, "shipment", status="delivered")
+    shop.send_event("anna", order, "invoice")
+    before = shop.send_event("bert", order, "request_return", lines=[[0, 1]])["payment"]
+    if refund_minor:
+        shop.send_event("anna", order, "refund", amount_minor=refund_minor)
+    for side in ("anna", "bert"):
+        payment = shop.view_order(side, order)["payment"]
+        assert payment["status"] == before["status"]
+        assert (payment["amount_due"] or {"minor": 0})["minor"] == 2_380 - paid_minor

@@ -36,6 +36,7 @@ from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.payments.status import (
+    get_debt_minor,
     get_payment_kind,
     get_proposed_increase_minor,
     has_unconfirmed_pickup,
@@ -178,7 +179,7 @@ def _add_balance(stop: schemas.DeliveryStop, order: OrderState) -> None:
     def to_price(amount_minor: int) -> PriceSchema | None:
         return PriceSchema.from_minor(amount_minor, order.currency) if amount_minor > 0 else None
 
-    balance_minor = order.balance_due_minor
+    balance_minor = get_debt_minor(order)
     reported_minor = 0 if is_paid_in_person(order) else max(0, order.reported_paid_minor - order.paid_minor)
     stop.reported = to_price(min(reported_minor, balance_minor))
     stop.to_collect = to_price(balance_minor - reported_minor)
