@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.image_processing import add_uploaded_image
 from coopnode.common.rpc import RpcRequest, get_operation_name
@@ -24,25 +25,31 @@ from coopnode.modules.admin_api.rpc_schemas import get_scope
 from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.inventory.operations import get_inventory_item, list_inventory
+from coopnode.node.inventory.operations import get_inventory_item, list_inventory, load_for_editing
+from coopnode.node.inventory.price_schedules import add_net_default, get_amount, get_price, replace_price
 from coopnode.node.inventory.rpc_schemas import (
     AddListing,
     ChangedStockLevel,
     ChangeStock,
     GetInventoryItem,
     InventoryItem,
+    InventoryItemDetails,
     ListInventory,
     RemoveListing,
+    SaveProduct,
     SetStock,
     StockChange,
     StockChanged,
+    VariantInput,
 )
 from coopnode.node.inventory.stock_changes import load_committed
 from coopnode.node.runtime import registry
 from coopnode.node.runtime.actors import Actor, PermissionDeniedError
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -112,7 +119,8 @@ def _list_inventory(call: ApiCall, query: schemas.AdminProductListRequest) -> tu
 
 def _load_product(call: ApiCall, sku: str) -> AdminProduct:
     item = call.execute(GetInventoryItem(sku))
-    listing = {name: value for name, value in item.listing.items() if name in _LISTING_FIELDS}
+    editable = _with_regular_tiers(item.listing, _find_regular_item(call, item))
+    listing = {name: value for name, value in editable.items() if name in _LISTING_FIELDS}
     return AdminProduct(
         **msgspec.structs.asdict(_to_stock_levels(call, [item])[0]),
         listing=msgspec.convert(listing, schemas.ListingFields),
@@ -122,14 +130,33 @@ def _load_product(call: ApiCall, sku: str) -> AdminProduct:
     )
 
 
+def _find_regular_item(call: ApiCall, item: InventoryItemDetails) -> InventoryItemDetails | None:
+    """Return a product as it is without its sale, or None if no sale is running."""
+    if not call.tx.imports.get_schedules([item.sku.encode()]):
+        return None
+    regular = load_for_editing(call.tx, call.context, item.sku)
+    is_reduced = item.price and regular.price and item.price.minor < regular.price.minor
+    return regular if is_reduced else None
+
+
+def _with_regular_tiers(listing: Json, regular: InventoryItemDetails | None) -> Json:
+    """Add the price tiers that a sale hides from buyers. A client that writes the product back must not lose them."""
+    tiers = regular and regular.listing.get("price_tiers")
+    return listing | ({"price_tiers": tiers} if tiers else {})
+
+
 def _save_product(call: ApiCall, body: schemas.ListingFields, *, replace: bool) -> AdminProduct:
     sku = call.path["sku"]
     try:
-        listing = call.execute(GetInventoryItem(sku)).listing
+        item = call.execute(GetInventoryItem(sku))
+        regular = _find_regular_item(call, item)
+        listing = _with_regular_tiers(item.listing, regular)
     except NotFoundError:
         if not replace:
             raise
+        regular = None
         listing = {}
+    amount = get_amount(listing)
     image_urls = listing.get("image_urls")
     if replace:  # keep what the API cannot express, such as uploaded images
         listing = {name: value for name, value in listing.items() if name not in _LISTING_FIELDS}
@@ -138,7 +165,14 @@ def _save_product(call: ApiCall, body: schemas.ListingFields, *, replace: bool) 
         listing["tax_included"] = True
     if listing.get("image_urls") != image_urls:  # drop the alternative texts of the previous URLs
         listing["image_alts"] = listing.get("image_alts", [])[: len(listing.get("images", ()))]
-    call.execute(AddListing(sku, {name: value for name, value in listing.items() if value not in (None, [], {})}))
+    listing = {name: value for name, value in listing.items() if value not in (None, [], {})}
+    if regular and get_amount(listing) == amount:  # The sale goes on, and applies to the new tiers.
+        if has_net_prices(get_shop_country(call.tx, call.context)):
+            listing = add_net_default(listing, encode(regular.listing))
+        price = get_price(listing) | {"price_minor": regular.listing["price_minor"]}
+        call.execute(SaveProduct([VariantInput(sku, replace_price(listing, price), sale=regular.sale)]))
+    else:
+        call.execute(AddListing(sku, listing))
     return _load_product(call, sku)
 
 

@@ -115,8 +115,7 @@ def _check_not_on_sale(listing: ListingRecord) -> None:
 
 def _set_price(listing: ListingRecord, price: ListingRecord) -> ListingRecord:
     _check_not_on_sale(listing)
-    if any(tier_minor > price["price_minor"] for _, tier_minor in listing.get("price_tiers", ())):
-        raise InvalidInputError("Its quantity discounts would cost more than the new price.")
+    operations.check_price_tiers(listing | price)
     return listing | price
 
 

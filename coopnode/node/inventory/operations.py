@@ -59,6 +59,7 @@ def add_listing(tx: Transaction, context: NodeContext, request: schemas.AddListi
             sku=request.sku,
             fields=", ".join(sorted(dropped)),
         )
+    _check_kept_tiers(tx, context, key, listing)
     rows: list[tuple[str, bytes, Json]] = [(LISTING, key, _end_repriced_sale(tx, context, key, listing))]
     if request.quantity_milli is not None:
         queue_changes(tx, context, schemas.ChangeStock([schemas.StockChange(request.sku, request.quantity_milli)]))
@@ -85,6 +86,7 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
         except InvalidInputError as error:
             error.for_field(f"sku{index}")
             raise
+        _check_kept_tiers(tx, context, key, variant.listing)
         before = variant.sale and product_states.load_product(tx, context, key)
         listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
         queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
@@ -103,6 +105,24 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
     levels = queue_changes(tx, context, schemas.ChangeStock(changes, counted_at_ms=request.counted_at_ms))
     own_records.publish_records(tx, context, ())
     return schemas.ProductSaved(get_publication_status(tx, context), request.variants[0].sku, levels)
+
+
+def _check_kept_tiers(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> None:
+    """Raise InvalidInputError if a new price undercuts quantity prices that stay as they were."""
+    if "price_tiers" not in listing or (state := product_states.load_product(tx, context, key)) is None:
+        return
+    saved = records.decode_listing(key, state.listing)
+    changed = records.decode_listing(key, own_records.encode_own_record(LISTING, key, listing))
+    if changed["price_tiers"] == saved.get("price_tiers") and changed["price_minor"] < saved["price_minor"]:
+        check_price_tiers(changed)
+
+
+def check_price_tiers(listing: ListingRecord) -> None:
+    """Raise InvalidInputError if a larger quantity has a higher unit price than a single one."""
+    if any(tier_minor > listing["price_minor"] for _, tier_minor in listing.get("price_tiers", ())):
+        raise InvalidInputError(
+            "Its quantity discounts would cost more than the new price. Change them too, or set a sale price."
+        )
 
 
 def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:
@@ -132,7 +152,7 @@ def duplicate_product(
     tx: Transaction, context: NodeContext, request: schemas.DuplicateProduct
 ) -> schemas.InventoryItem:
     """Copy a listing, without what identifies the original."""
-    original = _load_for_editing(tx, context, request.sku)
+    original = load_for_editing(tx, context, request.sku)
     listing = {name: value for name, value in original.listing.items() if name not in ("gtin", "mpn", "variant_of")}
     listing["title"] = request.title or original.title
     save_product(
@@ -143,7 +163,8 @@ def duplicate_product(
     return _build_item(tx, context, request.new_sku.encode(), cast(ListingRecord, listing))
 
 
-def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> schemas.InventoryItemDetails:
+def load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> schemas.InventoryItemDetails:
+    """Return a product with its regular prices, and its sale apart from them. Raises NotFoundError."""
     item = get_inventory_item(tx, context, schemas.GetInventoryItem(sku))
     key = sku.encode()
     state = product_states.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
@@ -166,9 +187,9 @@ def get_product_variants(
     tx: Transaction, context: NodeContext, request: schemas.GetProductVariants
 ) -> schemas.ProductVariants:
     """Return the variants of the product that a listing belongs to, by title."""
-    item = _load_for_editing(tx, context, request.sku)
+    item = load_for_editing(tx, context, request.sku)
     skus = tx.inventory.list_variants(item.listing.get("variant_of", ""))
-    return schemas.ProductVariants([_load_for_editing(tx, context, sku) for sku in skus] or [item])
+    return schemas.ProductVariants([load_for_editing(tx, context, sku) for sku in skus] or [item])
 
 
 def list_inventory(tx: Transaction, context: NodeContext, request: schemas.ListInventory) -> schemas.InventoryPage:

@@ -337,3 +337,30 @@ async def test_final_weight_of_imported_goods(market: OrderEnvironment) -> None:
         result = await shop.server.node.execute(UpdateProducts(["cheddar", "bag"], "set_tolerance", "15"))
         assert result.updated_skus == ["cheddar"]
         assert (await shop.json("GET /products/cheddar"))["listing"]["weight_tolerance_bp"] == 1_500
+
+
+async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market: OrderEnvironment) -> None:
+    tiers = {"price_tiers": [[10, 900]]}
+    product = {"title": "Mug", "price_minor": 1_000, "currency": "EUR", "tax_bp": 1_900} | tiers
+    async with serve_shop(market) as shop:
+
+        async def sell_ten(sku: str) -> int:
+            order = await shop.json("POST /orders", {"items": [{"sku": sku, "quantity": 10}]})
+            return int(order["total"]["minor"])
+
+        for sku, change, during_minor, after_minor in (
+            ("price", {"price_minor": 1_000}, 9_000, 9_000),
+            ("tiers", tiers, 5_000, 9_000),
+            ("cheaper", {"price_tiers": [[10, 400]]}, 4_000, 4_000),
+            ("cleared", {"price_tiers": None}, 5_000, 10_000),
+        ):
+            await shop.json(f"PUT /products/{sku}", product)
+            await shop.json("POST /sale-prices", {"sku": sku, "price": "5"})
+            await shop.json(f"PUT /products/{sku}", (await shop.json(f"GET /products/{sku}"))["listing"])
+            await shop.json(f"PATCH /products/{sku}", change)
+            assert await sell_ten(sku) == during_minor, sku
+            await shop.json("POST /sale-prices", {"sku": sku})
+            assert await sell_ten(sku) == after_minor, sku
+        assert "quantity discounts" in (await shop.call("PATCH /products/tiers", {"price_minor": 800})).text
+        await shop.json("PATCH /products/tiers", {"price_minor": 800, "price_tiers": [[10, 700]]})
+        assert await sell_ten("tiers") == 7_000
