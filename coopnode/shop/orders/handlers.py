@@ -341,7 +341,7 @@ def _index_order(
     )
     tx.table(OrderTable).save(row)
     if side is OrderSide.SELLER and order.placement is not None and not indexing.is_sale_index_current(order, previous):
-        tx.table(OrderTable).save_sale_index(indexing.build_sale_index(thread_id, order, customer))
+        tx.table(OrderTable).save_sale_index(indexing.build_sale_index(mailbox.context, thread_id, order, customer))
     is_placed = side is OrderSide.SELLER and row.status == OrderStatus.ORDERED
     if (previous is None and checkout_id) or is_placed:  # Only this node knows a checkout's link.
         tx.post_commit.needs_backup = True

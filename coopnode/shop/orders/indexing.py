@@ -20,7 +20,8 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
-from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, SaleIndexRow
+from coopnode.shop.orders.tables.orders import STAFF_CONTACT, OrderRow, OrderTable, SaleIndexRow
+from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.shipping.order_days import get_delivery_day
 
 BACKFILL_BATCH_SIZE = 300
@@ -58,11 +59,18 @@ def list_sold_lines(order: OrderState) -> list[SoldLine]:
     ]
 
 
-def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDetails) -> SaleIndexRow:
+def build_sale_index(
+    context: NodeContext, thread_id: bytes, order: OrderState, customer: CustomerDetails
+) -> SaleIndexRow:
     """Return what a sale is filtered by. Its place is that of its shipping address, or else of the pickup."""
     method = order.shipping_method or {}
     address = customer.shipping_address
     place = f"{address.postcode} {address.city}" if address else method.get("location", "")
+    deposit_skus = [
+        line.quoted["sku"].casefold()
+        for line in order.lines
+        if is_deposit(line.quoted) and order.get_billable_quantity(line)
+    ]
     return SaleIndexRow(
         thread_id,
         day=get_delivery_day(order)[0],
@@ -70,7 +78,15 @@ def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDeta
         place="".join(f" {word}" for word in place.casefold().split()),
         skus="\n".join(["", *(line.quoted["sku"].casefold() for line in order.lines), ""]),
         sold_lines=json.encode(list_sold_lines(order)).decode(),
+        ordered_by=_get_ordered_by(context, order),
+        deposit_skus="\n".join(["", *deposit_skus, ""]) if deposit_skus else "",
     )
+
+
+def _get_ordered_by(context: NodeContext, order: OrderState) -> str:
+    if customer_id := loading.get_customer_id(context, order):
+        return customer_id.hex()
+    return STAFF_CONTACT if is_entered_by_seller(order) else ""
 
 
 def is_sale_index_current(order: OrderState, previous: OrderRow | None) -> bool:
@@ -96,7 +112,7 @@ def index_earlier_sales(tx: Transaction, context: NodeContext) -> None:
             table.save_sale_index(SaleIndexRow(row.thread_id))
             continue
         customer = loading.load_customer_details(tx, order)
-        table.save_sale_index(build_sale_index(row.thread_id, order, customer))
+        table.save_sale_index(build_sale_index(context, row.thread_id, order, customer))
         table.save(replace(row, search_terms=build_search_terms(order, customer)))
 
 

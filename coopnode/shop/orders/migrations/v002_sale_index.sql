@@ -5,6 +5,9 @@ CREATE TABLE sale_index (
     method TEXT NOT NULL,
     place TEXT NOT NULL,
     skus TEXT NOT NULL,
-    sold_lines TEXT NOT NULL
+    sold_lines TEXT NOT NULL,
+    ordered_by TEXT NOT NULL,
+    deposit_skus TEXT NOT NULL
 ) STRICT;
 CREATE INDEX sale_index_by_day ON sale_index (day, method);
+CREATE INDEX sale_index_with_deposits ON sale_index (ordered_by) WHERE deposit_skus <> '';

@@ -165,6 +165,10 @@ class SaleIndexRow(Struct, frozen=True):
     """Case-folded, each between line feeds."""
     sold_lines: str = "[]"
     """For the sales report: a JSON array of `indexing.SoldLine`."""
+    ordered_by: str = ""
+    """A member's or company's ID in hex, or else `STAFF_CONTACT` if staff have entered the sale."""
+    deposit_skus: str = ""
+    """Like `skus`, for the products with deposits that have not all come back; empty if there are none."""
 
 
 class SoldLinesRow(Struct, frozen=True):
@@ -300,6 +304,22 @@ class OrderTable(FeatureTable):
             return {}
         rows = self._select(SaleIndexRow, f"WHERE thread IN ({to_placeholders(thread_ids)})", thread_ids)
         return {row.thread_id: row for row in rows}
+
+    def list_deposit_sales(self, sku: str, *, ordered_by: str | None = None, contact: str | None = None) -> list[bytes]:
+        """Return the IDs of the accepted sales that may have unreturned deposits for a product, latest first."""
+        criteria = {
+            "deposit_skus LIKE ? ESCAPE '!'": to_search_pattern(f"\n{sku}\n"),
+            "ordered_by = ?": ordered_by,
+            "contact = ?": contact,
+        }
+        given = {condition: value for condition, value in criteria.items() if value is not None}
+        # CROSS JOIN fixes SQLite's join order, so that it skips the sales whose deposits are all back.
+        sql = (
+            "SELECT orders.thread FROM sale_index CROSS JOIN orders"
+            " WHERE orders.thread = sale_index.thread AND side = 'seller' AND number <> '' AND deposit_skus <> ''"
+            f" AND {' AND '.join(given)} ORDER BY created_at_ms DESC, number DESC"
+        )
+        return self._list(bytes, sql, tuple(given.values()))
 
     def list_unindexed_sales(self, limit: int) -> list[OrderRow]:
         """Return placed sales without an index row, starting with the open ones."""
