@@ -171,6 +171,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     },
     "order.honor": {"order": "", "total": "5"},
     "order.close": {"order": "", "not_collected": True},
+    "order.receive_empties": {"sku": "flour", "quantity": 1},
     "order.write_off": {"order": "", "date": "2027-01-01"},
     "order.correct": {"order": "", "customer": {"name": "a", "email": "", "shipping_address": {"city": "a"}}},
     "order.customers": {"q": "a", "limit": 5, "offset": 0},

@@ -22,7 +22,7 @@ from coopnode.shop.legal.schemas import LegalTextVersion
 from coopnode.shop.orders import schemas
 from coopnode.shop.orders.schemas import TaxSchema
 from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
-from coopnode.shop.payments.schemas import JointPaymentSchema, ManualMethod, OrderPaymentSchema
+from coopnode.shop.payments.schemas import MANUAL_METHODS, JointPaymentSchema, ManualMethod, OrderPaymentSchema
 from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 REFERENCE_LENGTH = 8
@@ -491,6 +491,49 @@ class WriteOffOrder(RpcRequest[OrderView], tag="order.write_off"):
 
 RemovableDetail = Literal["email", "phone", "billing_address"]
 REMOVABLE_DETAILS: tuple[RemovableDetail, ...] = get_args(RemovableDetail)
+
+
+class EmptiesReturn(Struct):
+    """One sale's part of an `EmptiesReceipt`."""
+
+    order: str
+    number: str
+    quantity: int
+    credited_minor: int
+    refund_minor: int
+    needs_credit_note: bool
+
+
+class EmptiesReceipt(Struct):
+    """The sales against which empties were taken back, and what the customer gets for them."""
+
+    returns: list[EmptiesReturn]
+    credited: PriceSchema
+    """Lowers the customer's debt, or goes back through their account or the collecting shop."""
+    refund: PriceSchema
+    """To pay out."""
+    refund_by: ManualMethod
+    """How the refund was recorded; empty if it is still due."""
+    is_repeated: bool = False
+
+
+class ReceiveEmpties(RpcRequest[EmptiesReceipt], tag="order.receive_empties"):
+    """Take back empty containers against a customer's latest sales, or else anonymous counter sales."""
+
+    permission = Permission.SHIPMENTS_WRITE
+
+    sku: str
+    quantity: int
+    account: Annotated[str, Option("Name or ID of a trade account.")] = ""
+    customer: Annotated[str, Option("Email, phone or full name of any other customer.")] = ""
+    refund_by: Annotated[
+        ManualMethod, Option("Record the payout. Otherwise, the refund stays due.", choices=MANUAL_METHODS)
+    ] = ""
+    idempotency_key: Annotated[str, Option("Repeating a key within a week records nothing again.")] = ""
+
+    def list_permissions(self) -> list[Permission]:
+        """A payout needs the same permission as any refund."""
+        return [self.permission, Permission.PAYMENTS_WRITE] if self.refund_by else [self.permission]
 
 
 class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):

@@ -76,6 +76,7 @@ ACCESS = {
     "=/admin/orders/{order}": ("OMFA", "OMFA"),
     "/admin/orders/{order}/edit": ("OMF", "OMF"),
     "/admin/orders/{order}/customer": ("OMF", "OMF"),
+    "/admin/orders/empties": ("OMF", "OMF"),
     "/admin/orders/new": ("OMF", "OMF"),
     "/admin/orders/{order}/quote": ("OM", "OM"),
     "/admin/orders/export": ("OMA", ""),

@@ -388,6 +388,19 @@ async def test_cashier_takes_money_but_cannot_take_it_back(node: RunningNode) ->
     assert "Ask an owner or a manager" in refused.text
 
 
+async def test_cashier_takes_back_empties_but_records_no_payout(node: RunningNode) -> None:
+    await node.node.execute(AddUser("cem", Role.CASHIER))
+    listing = {"title": "Beer", "price_minor": 1_000, "currency": "EUR", "deposit_minor": 310}
+    await node.node.execute(AddListing("beer", listing))
+    cem = await start_session(node, "cem")
+    await cem.post_form("/admin/orders/new", sku0="beer", quantity0="4", is_paid="1", is_handed_over="1")
+    path = "/admin/orders/empties"
+    assert is_denied(await cem.post_form(path, sku="beer", quantity="2", refund_by="cash"))
+    for quantity in ("0", "-1", "1.5", "5"):
+        assert (await cem.post_form(path, sku="beer", quantity=quantity)).status == 400
+    assert "To be refunded" in (await cem.post_form(path, sku="beer", quantity="2")).text
+
+
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:
     await node.node.execute(AddUser("ben", Role.MANAGER, can_vote=True))
     ben = await start_session(node, "ben", is_fresh=True)

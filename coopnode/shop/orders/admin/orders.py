@@ -34,7 +34,7 @@ from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import offers, operations, reservations, rpc_schemas, saved_replies
 from coopnode.shop.orders.addresses import read_shipping_address
-from coopnode.shop.orders.admin import staff_orders
+from coopnode.shop.orders.admin import empties, staff_orders
 from coopnode.shop.orders.admin.order_query import parse_order_query, read_parameters
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep, ListOrderDays, UpdateOrders
@@ -198,6 +198,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_orders, rpc_schemas.ListOrders)
     yield admin.page_route(f"{PATH}/export", export_orders, rpc_schemas.ExportOrders)
     yield from staff_orders.create_routes(admin)
+    yield from empties.create_routes(admin)
     replies = AdminPage(admin, f"{PATH}/replies", "admin/saved_replies.html", load_replies)
     yield replies.route(rpc_schemas.ListSavedReplies)
     yield replies.action("", rpc_schemas.SetSavedReply, flash("reply_saved", "Reply saved."))

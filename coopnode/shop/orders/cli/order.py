@@ -432,8 +432,23 @@ def _parse_line(text: str) -> tuple[str, Quantity]:
     return sku, quantity
 
 
+def _print_empties(receipt: rpc_schemas.EmptiesReceipt) -> None:
+    if receipt.is_repeated:
+        output.print_line("This was already recorded. Do not pay twice.")
+    for row in receipt.returns:
+        note = " It still needs a credit note." if row.needs_credit_note else ""
+        output.print_line(f"Took back {row.quantity} on order {row.number}.{note}")
+    if receipt.credited.minor:
+        output.print_line(f"Credited, not paid out: {receipt.credited.text}.")
+    if receipt.refund.minor and receipt.refund_by:
+        output.print_line(f"Pay out {receipt.refund.text} ({receipt.refund_by}). The refund is recorded.")
+    elif receipt.refund.minor:
+        output.print_line(f"To be refunded: {receipt.refund.text}. Record it with `coopnode order refund`.")
+
+
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
 add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
 add_operation(order, rpc_schemas.HonorPrice, print_order, "3f9a1c2e 24.50", broadcast=True)
+add_operation(order, rpc_schemas.ReceiveEmpties, _print_empties, "juice 6 --refund-by cash", broadcast=True)
 add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)
 add_operation(order, rpc_schemas.WriteOffOrder, print_order, "2027-00012 --date 2027-12-31", broadcast=True)
