@@ -29,7 +29,7 @@ def check_out(env: OrderEnvironment, *, minutes: int = 60, stock_milli: int = 50
     run(env, AddListing, sku="rye", listing=FLOUR | {"price_minor": 301} | listing, quantity_milli=stock_milli)
     site = env.net["bert"].context
     guest = {"name": "Gil", "phone": "0761 123"}
-    arguments = env.net["anna"].member_id, [("rye", 3)], {}, guest, bytes(32)
+    arguments: Any = env.net["anna"].member_id, [("rye", 3)], {}, guest, bytes(32)
     limit = PriceLimit(750, "EUR", "pick-up")
     order = site.write(lambda tx: request_quote(MessageBox(tx, site), *arguments, seat=GUEST_SEAT, price_limit=limit))
     env.net.clock.tick(minutes)
