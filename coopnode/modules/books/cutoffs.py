@@ -1,137 +1,124 @@
-"""Keep each return and price change in its own month, whenever the documents are issued. Pure.
+"""Keep each return, cancellation and price change in its own month, whenever the documents are issued. Pure.
 
 A document states only what is owed when it is issued. An invoice for December's delivery thus leaves out what came
-back in January, and one credit note can cover several months. A pair of cutoff entries moves such an amount from the
-month in which the documents book it to the month in which it arose.
+back in January, and one credit note can cover several months. So at each month's end, what the documents have booked
+is compared with what the supplied goods were then worth. A cutoff entry books the difference, and is reversed later.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from datetime import tzinfo
-from typing import NamedTuple
+from datetime import date, tzinfo
+from functools import cached_property
+from itertools import pairwise
 
 from msgspec.structs import replace
 
 from coopnode.common.i18n import to_date
 from coopnode.modules.books import tax_dates
 from coopnode.modules.books.order_entries import iter_subtotals
-from coopnode.modules.books.tax_dates import SupplyQueue
-from coopnode.protocol.orders.bodies import QuotedShipping
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.invoices import list_invoices_to_credit
-from coopnode.protocol.orders.models import OrderEvent, OrderState
-from coopnode.protocol.orders.totals import OrderTotal, PricedItem, compute_total
-from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
-from coopnode.shop.ledger.periods import get_month
+from coopnode.protocol.orders.models import OrderEvent, OrderState, get_price, replace_price
+from coopnode.protocol.orders.reducer import OrderTransition, iter_transitions
+from coopnode.protocol.orders.totals import compute_total
+from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry, add_up
+from coopnode.shop.ledger.periods import get_month, get_month_end
 from coopnode.shop.payments import status
 
-_REVALUING_EVENTS = (OrderEventKind.RECEIVE_RETURN, OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT)
 
+def list_cutoffs(
+    order: OrderState, entries: Sequence[LedgerEntry], base: LedgerEntry, zone: tzinfo, *, by_invoice: bool = False
+) -> list[LedgerEntry]:
+    """Return what to add to an order's *entries*. It adds up to nothing.
 
-class _Charges(NamedTuple):
-    """Goods and shipping, at the prices of one moment."""
-
-    items: Sequence[PricedItem] = ()
-    shipping: QuotedShipping | None = None
-
-
-class _Revaluation(NamedTuple):
-    """A change in what is charged for supplied goods, and the time at which the documents book it."""
-
-    booked_ms: int
-    old: _Charges
-    new: _Charges
-
-
-def iter_cutoffs(
-    order: OrderState, base: LedgerEntry, documents: Sequence[LedgerEntry], zone: tzinfo, home: str
-) -> Iterator[LedgerEntry]:
-    """Yield the entries to add to those of an order's *documents*. They add up to nothing.
-
-    *base* has what the order's entries share, and *home* is the country of the shop that keeps the books.
+    *base* has what the entries share, and the shop's country. With *by_invoice*, invoiced goods count as supplied.
     """
-    if not any(status.iter_events(order, *_REVALUING_EVENTS)):
-        return
-    queue = SupplyQueue(order, zone)
-    for before, event, after in tax_dates.iter_transitions(order):
-        taken = queue.apply(event)
-        if event.kind not in _REVALUING_EVENTS:
-            continue
-        invoices = list_invoices_to_credit(after) or order.invoices[len(after.invoices) :]
-        if invoices:
-            source = next(entry for entry in documents if entry.number == invoices[0].number)
-        elif base.is_purchase:  # Without an invoice, there is no input tax to move.
-            continue
-        else:
-            source = base
-        country = invoices[0].body.get("seller", {}).get("country", "") if invoices else home
-        template = _build_template(order, event, source, zone)
-        changes = [*_iter_returns(before, taken), *_iter_price_changes(order, before, after, queue)]
-        for booked_ms in sorted({change.booked_ms for change in changes}):
-            booked_day = to_date(booked_ms, zone)
-            if get_month(booked_day) == get_month(template.day):
-                continue
-            old = _add_up([change.old for change in changes if change.booked_ms == booked_ms], before)
-            new = _add_up([change.new for change in changes if change.booked_ms == booked_ms], before)
-            removed = [-entry for _, entry in iter_subtotals(order, old, template, country)]
-            added = [entry for _, entry in iter_subtotals(order, new, template, country)]
-            for entry in removed + added:
-                moved = replace(entry, id=f"{template.id} {entry.tax_key}")
-                yield moved
-                yield replace(-moved, day=booked_day)
+    documents = [entry for entry in entries if entry.number]
+    if not any(status.iter_events(order, *tax_dates.CORRECTIONS)) or (base.is_purchase and not documents):
+        return []
+    if documents:
+        base = replace(documents[0], country=order.invoices[0].body.get("seller", {}).get("country", ""))
+    valuation = _OrderValuation(order, replace(base, type=CUTOFF, number=order.number), zone, by_invoice=by_invoice)
+    days = sorted({*valuation.list_days(), *(entry.day for entry in documents)})
+    last_days = {get_month(day): day for day in days}
+    cutoffs = []
+    for day, next_day in pairwise(last_days.values()):
+        if tax_dates.lacks_invoice(order, get_month_end(get_month(day)), zone):
+            continue  # The month cannot be closed yet, and a buyer accrues the cost instead.
+        by_tax = defaultdict(list)
+        for entry in (*valuation.iter_value(day), *(-entry for entry in documents if entry.day <= day)):
+            by_tax[entry.tax_key].append(entry)
+        for difference in map(add_up, by_tax.values()):
+            if abs(difference.gross_minor) > len(documents):  # Each document is rounded by itself.
+                cutoff = _build_cutoff(order, difference, day)
+                cutoffs += cutoff, replace(-cutoff, day=next_day)
+    return cutoffs
 
 
-def _build_template(order: OrderState, event: OrderEvent, source: LedgerEntry, zone: tzinfo) -> LedgerEntry:
-    """Return an entry on the day of a correction, with the party and the invoice of *source*."""
-    day = to_date(tax_dates.get_correction_ms(order, event), zone)
+def _build_cutoff(order: OrderState, difference: LedgerEntry, day: date) -> LedgerEntry:
     return replace(
-        source,
-        id=f"{source.order_id} {CUTOFF} {event.message.message_id.hex()[:16]}",
+        difference,
+        id=f"{difference.order_id} {CUTOFF} {get_month(day)} {difference.tax_key}",
         type=CUTOFF,
         number=order.number,
         day=day,
         document_day=day,
-        sent_ms=event.message.sent_at_ms,
     )
 
 
-def _iter_returns(before: OrderState, taken: Sequence[tax_dates.DatedQuantity]) -> Iterator[_Revaluation]:
-    """Yield returned goods, each with the date of the delivery or the credit note that they have used up."""
-    for part in taken:
-        line = before.lines[part.line]
-        # An invoice ahead of the delivery has used up the queue out of turn, so its dates say nothing.
-        if part.is_final and line.invoiced <= line.fulfilled:
-            yield _Revaluation(part.at_ms, _Charges([(line.quoted, part.quantity)]), _Charges())
+class _OrderValuation:
+    """What an order's supplied goods were worth on past days."""
 
+    def __init__(self, order: OrderState, base: LedgerEntry, zone: tzinfo, *, by_invoice: bool) -> None:
+        self._order = order
+        self._base = base
+        self._zone = zone
+        self._by_invoice = by_invoice
+        self._supplies = list(tax_dates.iter_supplies(order, zone))
 
-def _iter_price_changes(
-    order: OrderState, before: OrderState, after: OrderState, queue: SupplyQueue
-) -> Iterator[_Revaluation]:
-    """Yield new prices and fees. The next credit note books those of invoiced goods, and the invoice all others."""
-    if not (before.shipments and queue.supplies):
-        return
-    notes = order.credit_notes[len(before.credit_notes) :]
-    credit_ms = tax_dates.get_credit_ms(order, notes[0]) if notes else None
-    for number, (old, new) in enumerate(zip(before.lines, after.lines, strict=False)):
-        if old.quoted == new.quoted:
-            continue
-        kept = new.fulfilled - new.returned
-        invoiced = min(kept, old.invoiced)
-        parts = [(part.at_ms, part.quantity) for part in queue.peek(number, kept - invoiced)]
-        if invoiced and credit_ms is not None:
-            parts.append((credit_ms, invoiced))
-        for at_ms, quantity in parts:
-            yield _Revaluation(at_ms, _Charges([(old.quoted, quantity)]), _Charges([(new.quoted, quantity)]))
-    old_fee = before.shipping_method if before.has_shipping_fee else None
-    new_fee = after.shipping_method if after.has_shipping_fee else None
-    fee_ms = credit_ms if before.is_shipping_invoiced else tax_dates.get_fee_ms(order, queue, before.credit_notes)
-    if old_fee != new_fee and fee_ms is not None:
-        yield _Revaluation(fee_ms, _Charges(shipping=old_fee), _Charges(shipping=new_fee))
+    def list_days(self) -> list[date]:
+        """Return the days on which goods were supplied or the order was corrected."""
+        corrections = status.iter_events(self._order, *tax_dates.CORRECTIONS)
+        return [*(to_date(part.at_ms, self._zone) for part in self._supplies), *map(self._get_day, corrections)]
 
+    def iter_value(self, last_day: date) -> Iterator[LedgerEntry]:
+        """Yield charges that add up to the value at the end of a day."""
+        supplied: list[Quantity] = [0] * len(self._order.lines)
+        for part in self._supplies:
+            if to_date(part.at_ms, self._zone) <= last_day:
+                supplied[part.line] += part.quantity
+        steps = list(self._transitions)
+        while len(steps) > 1 and self._get_day(steps[-1].event) > last_day:
+            steps.pop()
+        if steps:
+            yield from self._list_charges(steps[-1].after, supplied)
+        # A backdated event can follow later ones, which are taken out again. What precedes the shipment describes it.
+        for before, event, after in steps:
+            if before.shipments and self._get_day(event) > last_day:
+                yield from self._list_charges(before, supplied)
+                yield from (-entry for entry in self._list_charges(after, supplied))
 
-def _add_up(charges: Sequence[_Charges], order: OrderState) -> OrderTotal:
-    """Return the total that one document would have for these charges."""
-    items = [item for charge in charges for item in charge.items]
-    shipping = next((charge.shipping for charge in charges if charge.shipping), None)
-    return compute_total(items, shipping, basis=order.tax_basis)
+    @cached_property
+    def _transitions(self) -> list[OrderTransition]:
+        """Those since the acceptance. Earlier quotes may have had other lines."""
+        return [step for step in iter_transitions(self._order) if step.after.number]
+
+    def _get_day(self, event: OrderEvent) -> date:
+        if event.kind is OrderEventKind.SHIPMENT:
+            return to_date(status.get_shipped_ms(self._order, event), self._zone)
+        return to_date(tax_dates.get_correction_ms(self._order, event), self._zone)
+
+    def _list_charges(self, state: OrderState, supplied: Sequence[Quantity]) -> list[LedgerEntry]:
+        """Return one charge for each tax, at the prices and with the returns of an earlier state."""
+        items = []
+        for line, final, quantity in zip(state.lines, self._order.lines, supplied, strict=False):
+            counted = max(quantity - line.returned, line.invoiced if self._by_invoice else 0)
+            if billable := min(counted, state.get_billable_quantity(line)):
+                # An invoice may have stated the tax only later.
+                items.append((replace_price(final.quoted, get_price(line.quoted)), billable))
+        has_begun = any(supplied) or (self._by_invoice and state.is_shipping_invoiced)
+        shipping = state.shipping_method if state.has_shipping_fee and has_begun else None
+        total = compute_total(items, shipping, basis=self._order.tax_basis)
+        return [entry for _, entry in iter_subtotals(self._order, total, self._base, self._base.country)]

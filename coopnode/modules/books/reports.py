@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, date
 from typing import NamedTuple
 
@@ -158,6 +158,8 @@ def _build_open_items(
             rows = [
                 replace(row, order=latest.order, invoice=latest.invoice, party=party, due=latest.due) for row in claim
             ]
+            if not latest.statement_month:
+                rows += _move_to_older_invoices(claim, rows[0], -debt_minor if latest.is_purchase else debt_minor)
             if latest.is_purchase:
                 payables += rows
             else:
@@ -171,6 +173,24 @@ def _build_open_items(
         "advances": _sum(Message("Advance payments and refunds due"), advances, f"{subject} party", _OPEN),
         "payables": _sum(Message("Trade payables"), payables, "party order invoice due", payable),
     }
+
+
+def _move_to_older_invoices(claim: list[LedgerEntry], row: LedgerEntry, debt_minor: int) -> Iterator[LedgerEntry]:
+    """Yield the entries that move a debt from *row*'s invoice to older ones, as far as it exceeds that invoice.
+
+    Payments count toward an order's oldest invoice first.
+    """
+    amounts = Counter[str]()
+    for entry in claim:
+        amounts[entry.invoice] += entry.gross_minor if entry.number else 0
+    debt_minor -= max(0, amounts[row.invoice])
+    older = {entry.invoice: entry for entry in claim if entry.type in ("invoice", "receipt")}
+    for number, invoice in reversed(older.items()):
+        if number != row.invoice and (open_minor := min(debt_minor, amounts[number])) > 0:
+            debt_minor -= open_minor
+            moved = replace(invoice - invoice, net_minor=open_minor, party=row.party)
+            yield moved
+            yield replace(-moved, invoice=row.invoice, due=row.due)
 
 
 def _describe_fee_claim(claim: list[LedgerEntry]) -> LedgerEntry:

@@ -121,18 +121,13 @@ class ShopBooks:
             seller = self._catalog.get_member_name(row.member_id)
             base = replace(base, is_purchase=True, account=Account.PURCHASES, party=seller)
         dates = tax_dates.date_documents(order, self._zone, _NOT_YET_MS)
-        delivered = list(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
-        taxed = tax_dates.date_documents(
-            order, self._zone, self.read_ms, by_invoice=tax_dates.is_taxed_on_invoice(order)
-        )
-        if taxed != dates:
-            invoiced = list(order_entries.iter_entries(self._tx, order, base, taxed, self._zone))
-        else:
-            invoiced = delivered
+        delivered = self._list_entries(order, base, dates, by_invoice=False)
+        by_invoice = tax_dates.is_taxed_on_invoice(order)
+        taxed = tax_dates.date_documents(order, self._zone, self.read_ms, by_invoice=by_invoice)
+        invoiced = delivered if taxed == dates else self._list_entries(order, base, taxed, by_invoice=by_invoice)
         name_rates = partial(self._name_bare_rates, order, closed)
-        moved = list(cutoffs.iter_cutoffs(order, base, delivered, self._zone, self.country))
-        moved += (entry - entry for entry in closed if entry.type == CUTOFF)  # undoes what no longer applies
-        entries = self._book(name_rates(invoiced + moved))
+        blanks = [entry - entry for entry in closed if entry.type == CUTOFF]  # They undo what no longer applies.
+        entries = self._book(name_rates(invoiced + blanks))
         if base.is_purchase:
             entries += self._book(self._iter_accrued_purchases(order, base, closed))
         else:
@@ -149,6 +144,18 @@ class ShopBooks:
         ):
             self.event_counts[row.thread_id] = _count_events(row)
         return entries
+
+    def _list_entries(
+        self,
+        order: OrderState,
+        base: LedgerEntry,
+        dates: dict[bytes, list[tax_dates.DatedQuantity]],
+        *,
+        by_invoice: bool,
+    ) -> list[LedgerEntry]:
+        entries = list(order_entries.iter_entries(self._tx, order, base, dates, self._zone))
+        at_home = replace(base, country=self.country)
+        return entries + cutoffs.list_cutoffs(order, entries, at_home, self._zone, by_invoice=by_invoice)
 
     def _name_bare_rates(
         self, order: OrderState, closed: list[LedgerEntry], entries: list[LedgerEntry]

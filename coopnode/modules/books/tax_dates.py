@@ -17,7 +17,7 @@ from coopnode.protocol.orders import invoices
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
-from coopnode.protocol.orders.reducer import apply_message
+from coopnode.protocol.orders.reducer import iter_transitions
 from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import issuing
@@ -25,7 +25,7 @@ from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger.periods import ONE_DAY, get_month, get_month_end
 from coopnode.shop.payments import status
 
-_CORRECTIONS = (
+CORRECTIONS = (
     *(OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.RECEIVE_RETURN),
     *(OrderEventKind.CANCEL, OrderEventKind.WITHDRAW),
 )
@@ -46,7 +46,7 @@ class DatedQuantity(NamedTuple):
     """False for goods that are invoiced and await delivery. They count as of now, so no past month has them."""
 
 
-class SupplyQueue:
+class _SupplyQueue:
     """The supplied goods that no invoice has, at one point of an order's history.
 
     Invoices and returns use up deliveries, oldest first. A credit note makes its quantities available again from
@@ -54,11 +54,11 @@ class SupplyQueue:
     """
 
     def __init__(self, order: OrderState, zone: tzinfo) -> None:
-        self.supplies = list(_iter_supplies(order, zone))
+        self.supplies = list(iter_supplies(order, zone))
         self._demands = {invoice.message_id: invoice.lines for invoice in order.invoices} | _find_returns(order)
         self._available = defaultdict[int, deque[DatedQuantity]](deque)
         credited = (
-            DatedQuantity(get_credit_ms(order, note), *row) for note in order.credit_notes for row in note.lines
+            DatedQuantity(_get_credit_ms(order, note), *row) for note in order.credit_notes for row in note.lines
         )
         for part in sorted((*self.supplies, *credited)):
             self._available[part.line].append(part)
@@ -90,7 +90,7 @@ def date_documents(
 
     With *by_invoice*, nothing is dated after its invoice.
     """
-    queue = SupplyQueue(order, zone)
+    queue = _SupplyQueue(order, zone)
     documents = {issued.message_id: issued for issued in (*order.invoices, *order.credit_notes)}
     by_number: dict[str, list[DatedQuantity]] = {}
     latest_ms = 0
@@ -102,7 +102,7 @@ def date_documents(
             continue
         if issued.credited_invoice:
             invoiced_ms = min(by_number[issued.credited_invoice]).at_ms
-            parts = [DatedQuantity(max(get_credit_ms(order, issued), invoiced_ms), 0, 0)]
+            parts = [DatedQuantity(max(_get_credit_ms(order, issued), invoiced_ms), 0, 0)]
             if issued.includes_shipping:
                 fee_credit_ms = parts[0].at_ms
         else:
@@ -133,28 +133,34 @@ def find_missing_document(
     parts = [part for part in _iter_billable(order, queue) if to_date(part.at_ms, zone) <= last_day]
     if not queue.supplies or (has_goods and not parts):
         return None
-    fee_ms = get_fee_ms(order, queue, order.credit_notes)
+    credits_ms = (_get_credit_ms(order, note) for note in order.credit_notes if note.includes_shipping)
+    fee_ms = max([min(queue.supplies).at_ms, *credits_ms])
     has_fee = has_fee and to_date(fee_ms, zone) <= last_day
     if not (parts or has_fee):
         return None
     return OrderEventKind.INVOICE, _build_invoice_fields(parts, fee_ms if has_fee else None)
 
 
+def lacks_invoice(order: OrderState, last_day: date, zone: tzinfo) -> bool:
+    """Return whether goods that were supplied by a day are on no invoice."""
+    return any(to_date(part.at_ms, zone) <= last_day for part in _iter_billable(order, _replay_queue(order, zone)))
+
+
 def _iter_uncredited(order: OrderState, outdated: Sequence[OrderInvoice]) -> Iterator[OrderEvent]:
     """Yield the corrections since any of these invoices was issued or last credited in full, newest first."""
     numbers = {invoice.number for invoice in outdated}
     documents = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE)
-    for event in reversed(list(status.iter_events(order, *documents, *_CORRECTIONS))):
+    for event in reversed(list(status.iter_events(order, *documents, *CORRECTIONS))):
         if event.kind is OrderEventKind.INVOICE:
             numbers.discard(event.body["number"])
         elif event.kind is OrderEventKind.CREDIT_NOTE and "lines" not in event.body:
             numbers.discard(event.body["invoice"])
-        elif event.kind in _CORRECTIONS and numbers:
+        elif event.kind in CORRECTIONS and numbers:
             yield event
 
 
-def _replay_queue(order: OrderState, zone: tzinfo) -> SupplyQueue:
-    queue = SupplyQueue(order, zone)
+def _replay_queue(order: OrderState, zone: tzinfo) -> _SupplyQueue:
+    queue = _SupplyQueue(order, zone)
     for event in status.iter_events(order, *_DATED_EVENTS):
         queue.apply(event)
     for invoice in order.invoices:
@@ -163,7 +169,7 @@ def _replay_queue(order: OrderState, zone: tzinfo) -> SupplyQueue:
     return queue
 
 
-def _iter_billable(order: OrderState, queue: SupplyQueue) -> Iterator[DatedQuantity]:
+def _iter_billable(order: OrderState, queue: _SupplyQueue) -> Iterator[DatedQuantity]:
     """Yield the supplied goods that are on no invoice. Voiding an invoice makes no goods due that have yet to leave."""
     for number, line in enumerate(order.lines):
         supplied = sum(part.quantity for part in queue.supplies if part.line == number)
@@ -182,7 +188,7 @@ def _build_invoice_fields(parts: Sequence[DatedQuantity], fee_ms: int | None) ->
 
 def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tuple[int, OrderTotal]]:
     """Yield the time and the total of each invoice that is missing for a month's deliveries."""
-    for month in sorted({get_month(to_date(part.at_ms, zone)) for part in _iter_supplies(order, zone)}):
+    for month in sorted({get_month(to_date(part.at_ms, zone)) for part in iter_supplies(order, zone)}):
         match find_missing_document(order, get_month_end(month), zone, now_ms):
             case OrderEventKind.INVOICE, fields:
                 number = f"\0{month}"  # No real invoice has it.
@@ -190,16 +196,6 @@ def iter_uninvoiced(order: OrderState, zone: tzinfo, now_ms: int) -> Iterator[tu
                 with suppress(ProtocolError):
                     order = invoices.apply_invoice(order, cast(EventBody, body), _UNSENT)
                     yield fields["booked_ms"], order.invoices[-1].total
-
-
-def iter_transitions(order: OrderState) -> Iterator[tuple[OrderState, OrderEvent, OrderState]]:
-    """Yield each valid event between the order's states before and after it."""
-    before = OrderState(order.buyer, order.seller)
-    for event in order.history:
-        after = apply_message(before, event.message)
-        if event.reason is None:
-            yield before, event, after
-        before = after
 
 
 def _find_returns(order: OrderState) -> dict[bytes, tuple[tuple[int, Quantity], ...]]:
@@ -227,12 +223,6 @@ def _use_up(available: deque[DatedQuantity], wanted: DatedQuantity) -> list[Date
     return parts
 
 
-def get_fee_ms(order: OrderState, queue: SupplyQueue, notes: Iterable[OrderInvoice]) -> int:
-    """Return the date of a shipping fee that is invoiced after these credit notes. Some goods must be supplied."""
-    credits_ms = (get_credit_ms(order, note) for note in notes if note.includes_shipping)
-    return max([min(queue.supplies).at_ms, *credits_ms])
-
-
 def get_correction_ms(order: OrderState, event: OrderEvent) -> int:
     """Return when goods came back or a price changed. A discount for a payment or refund has the date of that."""
     if event.kind is OrderEventKind.AMEND:
@@ -244,16 +234,16 @@ def get_correction_ms(order: OrderState, event: OrderEvent) -> int:
     return event.message.sent_at_ms
 
 
-def get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
+def _get_credit_ms(order: OrderState, note: OrderInvoice) -> int:
     """Return when the goods came back or the price fell. A note that voids an invoice has no such cause."""
-    events = status.iter_events(order, OrderEventKind.CREDIT_NOTE, *_CORRECTIONS)
+    events = status.iter_events(order, OrderEventKind.CREDIT_NOTE, *CORRECTIONS)
     earlier = takewhile(lambda event: event.message.message_id != note.message_id, events)
-    causes_ms = [get_correction_ms(order, event) for event in earlier if event.kind in _CORRECTIONS]
+    causes_ms = [get_correction_ms(order, event) for event in earlier if event.kind in CORRECTIONS]
     stated_ms: int = min(note.issued_ms, note.body.get("booked_ms", note.issued_ms))
     return min(stated_ms, causes_ms[-1]) if causes_ms and "lines" not in note.body else stated_ms
 
 
-def _iter_supplies(order: OrderState, zone: tzinfo) -> Iterator[DatedQuantity]:
+def iter_supplies(order: OrderState, zone: tzinfo) -> Iterator[DatedQuantity]:
     """Yield when which quantities reached the buyer or a carrier.
 
     The earliest evidence counts, so that what is entered later does not postpone a sale.

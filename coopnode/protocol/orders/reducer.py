@@ -7,9 +7,9 @@ See protocol/spec/core.md §11.4 and orders.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -29,6 +29,14 @@ _OUTDATING_EVENTS = frozenset(
 _MAX_QUANTITY = 10**9
 
 
+class OrderTransition(NamedTuple):
+    """An applied event, between the order's states before and after it."""
+
+    before: OrderState
+    event: OrderEvent
+    after: OrderState
+
+
 def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
     """Build an order's state from its messages, in the sequence that both sides agree on. The buyer's comes first.
 
@@ -41,6 +49,16 @@ def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
     for message in messages:
         order = apply_message(order, message)
     return order
+
+
+def iter_transitions(order: OrderState) -> Iterator[OrderTransition]:
+    """Replay an order's history. Rejected events are left out."""
+    before = OrderState(order.buyer, order.seller)
+    for event in order.history:
+        after = apply_message(before, event.message)
+        if event.reason is None:
+            yield OrderTransition(before, event, after)
+        before = after
 
 
 def apply_message(order: OrderState, message: DirectMessage) -> OrderState:

@@ -67,6 +67,40 @@ def test_buyer_books_the_cost_in_the_same_months_and_deducts_tax_with_the_invoic
     assert [(net["minor"], input_tax["minor"]) for net, *_, input_tax in amounts] == [(20_500, 0), (-8_000, 2_375)]
 
 
+@pytest.mark.parametrize("is_credited", [False, True])
+@pytest.mark.parametrize(("action", "net_minor"), [("receive_return", 2_500), ("cancel", 4_500), ("discount", 3_700)])
+def test_invoice_ahead_of_the_delivery_books_only_what_was_supplied(
+    env: OrderEnvironment, action: str, net_minor: int, is_credited: bool
+) -> None:
+    order = env.buy(("PAN", 10))
+    env.send_event("anna", order, "invoice")
+    env.send_event("anna", order, "shipment", lines=[[0, 4]])
+    if action == "discount":
+        amend(env, order, discount_bp=2_000)
+    else:
+        env.send_event("anna", order, action, lines=[[0, 2]])
+    if is_credited:
+        env.send_event("anna", order, "credit_note")
+    set_time(env, "2027-04-04T10:00Z")
+    env.send_event("anna", order, "receive_return", lines=[[0, 1]])
+    close(env, "2027-03")
+    assert report(env, "tax") == [("DE", "S", "19", net_minor, net_minor * 19 // 100)]
+    assert report(env, "result") == [("EUR", net_minor, 0, net_minor)]
+    total = env.send_event("anna", order, "shipment")["total"]
+    complete(env, "2027-04")
+    assert get_gross_minor(env, "2027") == total["minor"]
+
+
+def test_receivables_name_each_open_invoice(env: OrderEnvironment) -> None:
+    order = env.buy(("PAN", 10))
+    for fields in ({"lines": [[0, 4]]}, {}):
+        env.send_event("anna", order, "shipment", **fields)
+        env.send_event("anna", order, "invoice", **fields)
+    env.send_event("anna", order, "confirm_payment", amount_minor=760)
+    rows = [(row[1], row[-1]) for row in report(env, "receivables")]
+    assert rows == [("INV-27-00001", 4_000), ("INV-27-00002", 6 * 1_190 + 595)]
+
+
 def test_goodwill_is_booked_on_the_day_of_its_refund(env: OrderEnvironment) -> None:
     order = sell_for_cash(env)
     set_time(env, "2027-05-03T10:00Z")

@@ -334,6 +334,12 @@ def test_order_has_exactly_two_parties() -> None:
     assert [entry.reason for entry in order.history] == [None, RejectionReason.NOT_A_PARTY]
 
 
+def test_replay_leaves_out_rejected_events() -> None:
+    order = order_reducer.reduce_order([make_message(BUYER, ASK), make_message(BUYER, {"event": "receive"})])
+    ((before, event, after),) = order_reducer.iter_transitions(order)
+    assert (before.request, event, after.request) == (None, order.history[0], ASK)
+
+
 def test_event_can_be_checked_before_sending(accepted_order: OrderHarness) -> None:
     order_reducer.validate_event(accepted_order.order, OrderSide.BUYER, {"event": "cancel"})
     with raises_rejection(RejectionReason.INVALID_TRANSITION):
