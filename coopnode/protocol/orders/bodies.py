@@ -287,6 +287,7 @@ class EventBody(TypedDict, total=False):
     # Invoices and credit notes
     account: IbanAccount
     booked_ms: int
+    goodwill: bool
     collective: CollectiveFields
     due_ms: int
     includes_shipping: bool

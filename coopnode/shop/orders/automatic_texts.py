@@ -48,6 +48,7 @@ CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer app
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 REPRICING_DECLINED = Message("You declined the new total, so the rest of this order is canceled too.").id
 REPRICING_UPHELD = Message("The old prices no longer apply. Approve the new total, or ask the shop to cancel.").id
+GOODWILL_KEPT = Message("You keep your earlier refund in full.").id
 REPRICING_DROPPED = Message("The recalculated prices no longer apply.").id
 CANCELLATION_CROSSED = Message(
     "The shop changed or shipped this order before your cancellation arrived. This comes closest to your request."
@@ -94,7 +95,7 @@ AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYM
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
 AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY, REPRICING_UPHELD, REPRICING_DROPPED}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
-AUTOMATIC_MESSAGES |= {NOT_SUBSTITUTED, STALLED}
+AUTOMATIC_MESSAGES |= {GOODWILL_KEPT, NOT_SUBSTITUTED, STALLED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

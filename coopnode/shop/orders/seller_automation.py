@@ -47,7 +47,7 @@ from coopnode.shop.orders import (
     treasury_reporting,
     uncollected,
 )
-from coopnode.shop.orders.amendments import crossings, repricing, substitutes
+from coopnode.shop.orders.amendments import crossings, goodwill, repricing, substitutes
 from coopnode.shop.orders.amendments.drafts import can_mark_down
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.loading import is_pickup_route
@@ -101,6 +101,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         or crossings.answer_crossed_cancellation(order)
         or substitutes.build_next_event(mailbox, order)
         or repricing.build_next_event(mailbox, order)
+        or goodwill.build_next_event(order)
     ):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return

@@ -294,3 +294,19 @@ def test_refund_ahead_of_a_return_is_not_asked_back(shop: OrderEnvironment, paid
         payment = shop.view_order(side, order)["payment"]
         assert payment["status"] == before["status"]
         assert (payment["amount_due"] or {"minor": 0})["minor"] == 2_380 - paid_minor
+
+
+@pytest.mark.parametrize("canceled_by", ["anna", "bert", "amendment"])
+@pytest.mark.parametrize("paid_pans", [2, 10])
+def test_goodwill_outlasts_a_canceled_back_order(shop: OrderEnvironment, canceled_by: str, paid_pans: int) -> None:
+    order = pick_up(shop, ("PAN", 10))
+    shop.send_event("anna", order, "shipment", status="delivered", lines=[[0, 2]])
+    shop.send_event("anna", order, "confirm_payment", amount_minor=paid_pans * 1_190)
+    shop.send_event("anna", order, "refund", amount_minor=1_000)
+    for canceled, left in ((3, 7), (5, 2)):
+        if canceled_by == "amendment":
+            amend(shop, order, ("PAN", left))
+        else:
+            shop.send_event(canceled_by, order, "cancel", lines=[[0, canceled]])
+        assert shop.view_order("bert", order)["total"]["minor"] == left * 1_190 - 1_000
+    assert shop.view_order("bert", order)["balance_due"]["minor"] == (2 - paid_pans) * 1_190
