@@ -227,6 +227,7 @@ class QuoteBody(TypedDict, total=False):
     lines: list[QuoteLine]
     shipping_methods: list[QuotedShipping]
     until_ms: int
+    accepts_remaining: bool
     block: int
     commission: CommissionFields
     delivery_dates: Rows
@@ -280,6 +281,7 @@ class EventBody(TypedDict, total=False):
     location: str
     pickups: list[PickupReport]
     keep_shipping: bool
+    remaining: Rows
     restock: bool
     shipment: int
     status: str

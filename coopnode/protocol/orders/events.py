@@ -153,6 +153,7 @@ _MINOR = validation.integer(0, MAX_PRICE_MINOR)
 _AMOUNT_DELTA = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
 """Validator for a change to a running total, such as the amount paid. A negative value corrects a mistake."""
 _QUANTITY = validate_quantity
+_QUANTITY_OR_ZERO = decimal_validator(0, 10**9, QUANTITY_PLACES)
 _COUNT = validation.integer(1, 10**9)
 _UNIT_PRICE = decimal_validator(0, MAX_PRICE_MINOR, PRICE_PLACES)
 _LINE = validation.integer(0, MAX_ORDER_LINES - 1)
@@ -167,6 +168,7 @@ _GRAMS = validation.integer(0, 10**9)
 _SHIPMENT_NUMBER = validation.integer(1, MAX_SHIPMENTS)
 _LINES = validation.array(validation.tuple_of(("line", _LINE), ("quantity", _QUANTITY)), 1, MAX_ORDER_LINES)
 """Rows of (quote line number, quantity)."""
+_REMAINING = validation.array(validation.tuple_of(("line", _LINE), ("quantity", _QUANTITY_OR_ZERO)), 1, MAX_ORDER_LINES)
 _PEPPOL = validation.text(6, 60)
 """A Peppol ID: scheme (EAS), ":", identifier."""
 _DAYS = validation.tuple_of(("min", validation.integer(0, 365)), ("max", validation.integer(0, 365)))
@@ -248,7 +250,7 @@ _LINE_CHANGE = _map_schema(
     {"line": _LINE},
     {
         "price": _map_schema({"unit_price_minor": _UNIT_PRICE}, _PRICE_DETAILS),
-        "quantity": decimal_validator(0, 10**9, QUANTITY_PLACES),  # to be supplied in all, including what has shipped
+        "quantity": _QUANTITY_OR_ZERO,  # to be supplied in all, including what has shipped
     },
 )
 SHIPPING_METHOD = _map_schema(
@@ -384,6 +386,7 @@ EVENT_SCHEMAS: dict[
             "until_ms": _MS,
         },
         {
+            "accepts_remaining": validation.boolean,  # a buyer's cancellation can state what remains
             "commission": _COMMISSION,
             "delivery_dates": validation.array(_METHOD_DATES, 1, MAX_SHIPPING_METHODS),  # the days still available
             "discount_code": _SHORT_TEXT,  # the code that the lines' allowances come from
@@ -426,7 +429,10 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.ACCEPT: ({"number": _SHORT_TEXT}, {"lines": _LINES, "text": _TEXT}),
     OrderEventKind.REJECT: ({"reason": validation.text(1, 500)}, {}),
-    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "reason": validation.text(1, 500), "restock": validation.boolean}),
+    OrderEventKind.CANCEL: (
+        {},
+        {"lines": _LINES, "reason": validation.text(1, 500), "remaining": _REMAINING, "restock": validation.boolean},
+    ),
     OrderEventKind.AMEND: (
         {"total_minor": _MINOR},
         {
@@ -452,7 +458,7 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "shipment": _SHIPMENT_NUMBER, "text": _TEXT}),
     OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"reason": validation.text(1, 500)}),  # the reason is optional
-    OrderEventKind.WITHDRAW: ({}, {"acknowledged": validation.boolean, "lines": _LINES}),
+    OrderEventKind.WITHDRAW: ({}, {"acknowledged": validation.boolean, "lines": _LINES, "remaining": _REMAINING}),
     OrderEventKind.RECEIVE_RETURN: (
         {"lines": _LINES},
         {"keep_shipping": validation.boolean, "restock": validation.boolean, "text": _TEXT},

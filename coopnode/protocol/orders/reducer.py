@@ -15,7 +15,7 @@ from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.protocol.orders import amendments, collecting, events, invoices, payments, transitions
+from coopnode.protocol.orders import amendments, cancellations, collecting, events, invoices, payments, transitions
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderLine, OrderShipment, OrderState, compute_quote_total
@@ -88,6 +88,8 @@ def _apply_event(
     order: OrderState, side: OrderSide, kind: OrderEventKind, body: Mapping[str, object], message_id: bytes
 ) -> OrderState:
     next_status = transitions.get_next_status(side, kind, order.status)
+    if "remaining" in body and cancellations.can_state_remaining(order, side, body):
+        body = cancellations.resolve_remaining(order, body)
     updated = _HANDLERS[kind](order, body, message_id)
     if kind in _OUTDATING_EVENTS and updated.lines != order.lines:
         updated = replace(updated, pending_amendment=None)

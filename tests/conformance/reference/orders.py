@@ -44,6 +44,7 @@ SHORT_TEXT = text_field(1, 100)
 TEXT = text_field(1, 8000, multiline=True)
 SKU = text_field(1, 64)
 LINES = array_of(1, 1000, tuple_of(integer(0, 999), QUANTITY))
+REMAINING = array_of(1, 1000, tuple_of(integer(0, 999), decimal(0, 10**9, 3)))
 COUNTRY = text_field(2, 2)
 TAX = integer(0, 10000)
 ADDRESS = text_field(1, 500, multiline=True)
@@ -223,6 +224,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "reserved_until_ms": MS,
             "unavailable": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
             "on_statement": boolean,
+            "accepts_remaining": boolean,
             "binding_receipt": boolean,
             "block": integer(0, 2**48),
             "payment_methods": array_of(1, 16, PAYMENT_METHOD),
@@ -248,7 +250,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "accept": ({"number": SHORT_TEXT}, {"lines": LINES, "text": TEXT}),
     "reject": ({"reason": text_field(1, 500)}, {}),
-    "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500), "restock": boolean}),
+    "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500), "remaining": REMAINING, "restock": boolean}),
     "amend": (
         {"total_minor": MINOR},
         {
@@ -274,7 +276,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "receive": ({}, {"lines": LINES, "shipment": integer(1, 1000), "text": TEXT}),
     "request_return": ({"lines": LINES}, {"reason": text_field(1, 500)}),
-    "withdraw": ({}, {"acknowledged": boolean, "lines": LINES}),
+    "withdraw": ({}, {"acknowledged": boolean, "lines": LINES, "remaining": REMAINING}),
     "receive_return": ({"lines": LINES}, {"keep_shipping": boolean, "restock": boolean, "text": TEXT}),
     "complete": ({}, {}),
     "invoice": (
@@ -962,11 +964,30 @@ def validate_event(body: dict[str, Any]) -> str:
     return event
 
 
+def with_remaining(order: Order, body: dict[str, Any]) -> dict[str, Any]:
+    if not (order["quote"].get("accepts_remaining") and "lines" in body and "remaining" in body):
+        return body
+    numbers = [row[0] for row in body["lines"]]
+    require(numbers == list(dict(body["remaining"])) and len(numbers) == len(body["remaining"]), "out_of_range")
+    rows = []
+    for number, wanted in body["remaining"]:
+        require(number < len(order["lines"]), "out_of_range")
+        line = order["lines"][number]
+        if body["event"] == "cancel":
+            floor = max(Fraction(wanted), line["fulfilled"])
+        else:
+            floor = Fraction(wanted) + line["returned"] + line["returning"]
+        rows.append([number, max(0, line["accepted"] - line["canceled"] - floor)])
+    return body | {"lines": rows}
+
+
 def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes) -> Order:
     """Return the order after one event. Raises RejectionError if the event is invalid."""
     event = validate_event(body)
     allowed, target = TRANSITIONS.get(f"{side} {event}", ("", ""))
     require(order["status"] in allowed.split(), "invalid_transition")
+    if side == "buyer" and event in ("cancel", "withdraw") and "number" in order:
+        body = with_remaining(order, body)
     changed: Order = deep_copy(order)
     globals()[f"do_{event}"](changed, body, message_id)
     if event in ("cancel", "withdraw", "shipment", "receive_return") and changed["lines"] != order["lines"]:

@@ -216,6 +216,36 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
     ]
 
 
+def list_remaining_cases() -> list[tuple[str, str, OrderThread, str]]:
+    """Return cases as above, in which Anna gives up two of six bags of flour and wants to keep four."""
+    quoted = make_quoted(accepts_remaining=True)
+    placed = quoted.from_buyer("place_order", quote=quoted.last_id, shipping_method=0, total_minor=TOTAL)
+    accepted = placed.from_seller("accept", number="2027-00001")
+    reduced = accepted.from_seller("cancel", lines=[[0, 1]])
+    shipped = accepted.from_seller("shipment", shipment=1, status="shipped", lines=[[0, 5]])
+    returned = shipped.from_seller("receive_return", lines=[[0, 1]])
+
+    def keep(thread: OrderThread, event: str = "cancel", **changes: Any) -> OrderThread:
+        return thread.from_buyer(event, **{"lines": [[0, 2]], "remaining": [[0, 4]], **changes})
+
+    by_seller = reduced.from_seller("cancel", lines=[[0, 2]], remaining=[[0, 4]])
+    repeated = keep(accepted, lines=[[0, 1], [0, 1]], remaining=[[0, 6], [0, 5]])
+    return [
+        ("remaining after a reduction", "four are left", keep(reduced), "ok"),
+        ("remaining above the rest", "one is left", keep(accepted.from_seller("cancel", lines=[[0, 5]])), "ok"),
+        ("remaining below the shipped", "five are left", keep(shipped), "ok"),
+        ("remaining in a withdrawal", "one is canceled, one to be returned", keep(shipped, "withdraw"), "ok"),
+        ("remaining after a return", "no more is to be returned", keep(returned, "withdraw"), "ok"),
+        ("remaining not quoted", "is ignored", keep(make_accepted(), remaining=[[0, 0]]), "ok"),
+        ("remaining from the seller", "is ignored", by_seller, "ok"),
+        ("remaining without lines", "is ignored", accepted.from_buyer("cancel", remaining=[[0, 4]]), "ok"),
+        ("remaining before acceptance", "is ignored", keep(placed), "limit_exceeded"),
+        ("remaining of another line", "than in lines", keep(accepted, remaining=[[1, 1]]), "out_of_range"),
+        ("remaining of no line", "there are two", keep(accepted, lines=[[2, 1]], remaining=[[2, 1]]), "out_of_range"),
+        ("remaining twice", "for one line", repeated, "out_of_range"),
+    ]
+
+
 def list_negotiation_cases() -> list[tuple[str, str, OrderThread, str]]:
     """Return (name, description, thread, expected result) for offers and requests for quotation."""
     offer = bytes(range(16))
@@ -368,7 +398,7 @@ def build_order_vectors() -> list[Vector]:
         make_ordered().from_buyer("place_order").from_seller("accept", number="1"),
     )
 
-    for case in list_amendment_cases() + list_collecting_cases():
+    for case in list_amendment_cases() + list_collecting_cases() + list_remaining_cases():
         add_case(*case)
 
     def add_rejected(name: str, description: str, expect: str, thread: OrderThread) -> None:

@@ -136,6 +136,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "rfq_lines": [["rye", 0]],
         "unavailable": [["salt", "sold_out"]],
         "on_statement": True,
+        "accepts_remaining": True,
         "binding_receipt": True,
         "block": 7,
         "payment_methods": [
@@ -162,7 +163,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "text": "Hello",
     },
     OrderEventKind.ACCEPT: {"lines": LINES, "text": "Hello"},
-    OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late", "restock": False},
+    OrderEventKind.CANCEL: {"lines": LINES, "reason": "Late", "remaining": [[0, 0]], "restock": False},
     OrderEventKind.SHIPMENT: {
         "eta_ms": 1,
         "shipped_ms": 1,
@@ -174,7 +175,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.RECEIVE: {"lines": LINES, "shipment": 1, "text": "Hello"},
     OrderEventKind.REQUEST_RETURN: {"reason": "Wet"},
-    OrderEventKind.WITHDRAW: {"acknowledged": True, "lines": LINES},
+    OrderEventKind.WITHDRAW: {"acknowledged": True, "lines": LINES, "remaining": [[0, 0]]},
     OrderEventKind.RECEIVE_RETURN: {"keep_shipping": True, "restock": False, "text": "Hello"},
     OrderEventKind.AMEND: {
         "additions": [LINE],
