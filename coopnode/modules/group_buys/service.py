@@ -45,7 +45,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
-from coopnode.protocol.orders import events
+from coopnode.protocol.orders import cancellations, events
 from coopnode.protocol.orders.amendments import get_max_quantity, preview_amendment
 from coopnode.protocol.orders.bodies import (
     EventBody,
@@ -372,6 +372,7 @@ def _divide(
         elif share.order.status is OrderStatus.REQUESTED or _awaits_consent(share):
             pieces = requested[index - 1]
             body = _build_share_quote(mailbox.context, group_buy, total, parts, pieces)
+            body |= cancellations.build_quote_fields(mailbox.context.require_state().rules_version)
             if not (share.order.request or {}).get("named_taxes"):
                 body["lines"] = [omit_fields(line, "taxes") for line in body["lines"]]
             body["lines"] = name_bare_rates(load_taxing_terms(mailbox.tx, mailbox.context), share.order, body["lines"])

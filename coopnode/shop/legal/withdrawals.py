@@ -103,6 +103,7 @@ def submit_withdrawal(
         events.validate_private_fields(private)
         reducer.validate_event(order, OrderSide.BUYER, body)
         offers.check_buyer_event(order, body)
+        body |= sending.build_remaining_field(order, OrderSide.BUYER, body)
         body["acknowledged"] = _reserve_receipt(mailbox.tx, mailbox.context, row, email)
         sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
     if body["acknowledged"]:

@@ -53,6 +53,10 @@ REPRICING_DROPPED = Message("The recalculated prices no longer apply.").id
 CANCELLATION_CROSSED = Message(
     "The shop changed or shipped this order before your cancellation arrived. This comes closest to your request."
 ).id
+CANCELED_BY_BOTH = Message(
+    "The shop and the customer reduced this order at the same time, which canceled all of it. "
+    "The rest must be ordered again."
+).id
 CANCELED_TOO_LATE = Message(
     "Your cancellation arrived after these goods had been shipped. You can ask to return them."
 ).id
@@ -95,7 +99,7 @@ AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYM
 AUTOMATIC_MESSAGES |= {PAY_AT_DOOR, UNSUITABLE_PAYMENT, ON_HOLIDAY, CONSENT_RECORDED, OFFER_SPLIT}
 AUTOMATIC_MESSAGES |= {CANCELLATION_CROSSED, CANCELED_TOO_LATE, CHECKING_DAY, REPRICING_UPHELD, REPRICING_DROPPED}
 AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED, BILLED_ELSEWHERE, RUN_SHORT, CARRIER_DROPPED, REPRICING_DECLINED}
-AUTOMATIC_MESSAGES |= {GOODWILL_KEPT, NOT_SUBSTITUTED, STALLED}
+AUTOMATIC_MESSAGES |= {GOODWILL_KEPT, NOT_SUBSTITUTED, STALLED, CANCELED_BY_BOTH}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

@@ -16,6 +16,7 @@ from coopnode.node.storage.tables.messages import DeliveryFailure, OutboxEntry
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody
+from coopnode.protocol.orders.cancellations import can_state_remaining
 from coopnode.protocol.orders.collecting import is_via_collector
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
@@ -214,7 +215,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.ACCEPT:
             return _("Accepted as order {number}", number=body["number"]) + _format_partial_suffix(order, body)
         case OrderEventKind.CANCEL:
-            return _("Canceled") + _format_partial_suffix(order, body)
+            return _("Canceled") + _format_partial_suffix(order, body) + _format_remaining_suffix(order, event)
         case OrderEventKind.AMEND | OrderEventKind.REJECT_AMENDMENT:
             return _describe_amendment(order, event)
         case OrderEventKind.SHIPMENT:
@@ -224,7 +225,11 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.REQUEST_RETURN:
             return _("Return requested") + _format_partial_suffix(order, body)
         case OrderEventKind.WITHDRAW:
-            return _("Withdrawn from the contract") + _format_partial_suffix(order, body)
+            return (
+                _("Withdrawn from the contract")
+                + _format_partial_suffix(order, body)
+                + _format_remaining_suffix(order, event)
+            )
         case OrderEventKind.RECEIVE_RETURN if body.get("text") in EXPIRY_MESSAGES:
             return _("Canceled")
         case OrderEventKind.RECEIVE_RETURN:
@@ -414,6 +419,14 @@ def _format_partial_suffix(order: OrderState, body: EventBody) -> str:
         (number, decode_decimal(line.quoted["quantity"])) for number, line in enumerate(order.lines)
     ]
     return f": {format_line_quantities(order, rows)}" if rows and not is_all else ""
+
+
+def _format_remaining_suffix(order: OrderState, event: OrderEvent) -> str:
+    """Return a suffix with what the buyer wants to keep, which explains why two cancellations may not add up."""
+    if event.reason is not None or not can_state_remaining(order, event.side, event.body):
+        return ""
+    rows = [(number, decode_decimal(quantity)) for number, quantity in event.body.get("remaining", ()) if quantity]
+    return " " + _("(to keep: {items})", items=format_line_quantities(order, rows)) if rows else ""
 
 
 def _format_payment(order: OrderState, body: EventBody) -> str:

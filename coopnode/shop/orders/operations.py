@@ -518,6 +518,7 @@ def send_order_event(
             if kind is OrderEventKind.REFUND and (method := payment_status.get_manual_method(order)):
                 body.setdefault("method", method)
             events.parse_event_kind(body)
+            body |= sending.build_remaining_field(order, side, body)
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, order, body)
             private = _detach_text(body) if detach_text else None
@@ -697,7 +698,9 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
     with sending.checking_event():
         transitions.get_next_status(side, kind, order.status)
     required, optional = events.EVENT_SCHEMAS[kind]
-    _validate_fields(fields, required | optional)
+    shapes = required | optional
+    shapes.pop("remaining", None)  # It is derived from `lines`, and would bypass the checks on them.
+    _validate_fields(fields, shapes)
     if side is OrderSide.BUYER:
         offers.check_buyer_event(order, {**fields, "event": kind.value})
         if kind is OrderEventKind.CANCEL:

@@ -18,6 +18,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
+from coopnode.protocol.orders import cancellations
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuoteLine, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
@@ -318,6 +319,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     )
     body |= _apply_discount_code(tx, terms, order, draft, state.rules_version) | (extra_fields or {})
     body |= {"fee_bp": 0 if is_outside_coop else scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
+    body |= cancellations.build_quote_fields(state.rules_version)
     if is_outside_coop:
         treasury_reporting.record_block_outside_coop(tx, state)
     if not is_guest_party(order.buyer):

@@ -9,6 +9,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_seat
+from coopnode.protocol.orders import cancellations, reducer
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -25,6 +26,18 @@ def send_event(
     return mailbox.send(
         ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=get_party_seat(sender), private=private
     )
+
+
+def build_remaining_field(order: OrderState, side: OrderSide, body: _Fields) -> dict[str, object]:
+    """Return the field that says what a buyer's partial cancellation leaves, or {} if the event takes none.
+
+    Raises InvalidInputError for quantities that the order lacks, since the reducer no longer does with this field.
+    """
+    if not cancellations.can_state_remaining(order, side, body):
+        return {}
+    with checking_event():
+        reducer.validate_event(order, side, body)
+    return {"remaining": cancellations.compute_remaining(order, body)}
 
 
 @contextmanager

@@ -150,6 +150,18 @@ def test_withdrawal_survives_a_seller_who_ships_while_offline(market: OrderEnvir
     assert market.view_order("anna", order)["total"]["minor"] == 0
 
 
+def test_withdrawal_that_crosses_the_same_reduction_counts_once(market: OrderEnvironment) -> None:
+    order = order_as_guest(market)
+    market.post.is_lost = lambda *_: True
+    market.send_event("anna", order, "cancel", lines=[[0, 5]])
+    withdraw(market, lines=[[0, 5]])
+    market.net.clock.tick(600)
+    market.post.is_lost = lambda *_: False
+    market.post.deliver_all()
+    sale = market.view_order("anna", order)
+    assert (sale["lines"][0]["canceled"], len(sale["withdrawals"])) == (5, 1)
+
+
 def test_withdrawal_reaches_a_seller_who_has_not_seen_the_order(market: OrderEnvironment) -> None:
     market.post.is_lost = lambda *_: True
     order = order_as_guest(market)
