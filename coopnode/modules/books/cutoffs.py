@@ -43,7 +43,7 @@ def list_cutoffs(
     valuation = _OrderValuation(order, replace(base, type=CUTOFF, number=order.number), zone, by_invoice=by_invoice)
     days = sorted({*valuation.list_days(), *(entry.day for entry in documents)})
     last_days = {get_month(day): day for day in days}
-    cutoffs = []
+    cutoffs: list[LedgerEntry] = []
     for day, next_day in pairwise(last_days.values()):
         if tax_dates.lacks_invoice(order, get_month_end(get_month(day)), zone):
             continue  # The month cannot be closed yet, and a buyer accrues the cost instead.
