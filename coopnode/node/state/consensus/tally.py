@@ -58,6 +58,8 @@ class BallotBox(Struct):
     ballot_refs: dict[bytes, BallotRef | None] = msgspec.field(default_factory=dict)
     """The same ballots as `BallotRef`; None for those that cannot count."""
     list_statements: list[SignedStatement] = msgspec.field(default_factory=list)
+    recent_listers: set[bytes] = msgspec.field(default_factory=set)
+    """The tellers of whom a list was stored after the latest timely ballot."""
     tellers: Sequence[bytes] = ()
     lists: dict[bytes, BallotList] = msgspec.field(default_factory=dict)
     """The complete ballot lists of `tellers`, by teller."""
@@ -102,8 +104,10 @@ class BallotCounter:
     def _publish_for_poll(self, validation: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
         ballot_box = self._load_ballot_box(validation, poll)
         own_list = ballot_box.lists.get(own_id)
+        # A clock that was ahead has listed too early. An interim list is meant to leave later ballots out.
+        is_premature = own_id not in ballot_box.recent_listers and not poll.is_interim_count
         # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
-        if own_list is None or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
+        if own_list is None or is_premature or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
             # If our earlier list is no longer complete, its base list has changed and may change again, so use no
             # base.
             bases = (
@@ -218,9 +222,11 @@ class BallotCounter:
             statement = statements.decode_statement(item.data)
             if statement.kind == BALLOT:
                 ballot_box.timely_ids.add(statement.statement_id)
+                ballot_box.recent_listers.clear()
                 self._add_ballot(validation, poll, ballot_box, statement)
             elif statement.kind == BALLOT_LIST and statement.fields["count_index"] == poll.count_index:
                 ballot_box.list_statements.append(statement)
+                ballot_box.recent_listers.add(statement.member_id)
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(validation, poll, ballot_box, statement)
         if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:

@@ -98,3 +98,27 @@ def test_rules_version_1_knows_no_attendance(net: InMemoryCoop, monkeypatch: pyt
     assert net["anna"].ingest(ItemKind.STATEMENT, data)[0].reason is RejectionReason.WRONG_SHAPE
     vote_unseen(net, poll)
     assert get_vote_counts(net, poll) == (2, 1, 0)
+
+
+def test_list_that_a_fast_clock_has_published_early_is_replaced(net: InMemoryCoop) -> None:
+    net.create_coop(*THREE)
+    poll = open_poll(net)
+    cast_ballots(net, poll, cora="yes")
+    net.stop("cora")
+    net.start("cora", FakeClock(net.clock.now_us + 3_600 * 10**6))
+    sync_all(net)
+    advance_time(net, 0)
+    assert get_sent_statements(net, BALLOT_LIST)
+    net.stop("cora")
+    net.stop("anna")
+    net.start("cora")
+    cast_ballots(net, poll, bert="no")
+    net.stop("bert")
+    net.stop("cora")
+    net.start("anna")
+    advance_time(net)
+    net.start("bert")
+    net.start("cora")
+    sync_all(net)
+    advance_time(net, 12)
+    assert get_vote_counts(net, poll) == (1, 1, 0)
