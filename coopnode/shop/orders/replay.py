@@ -76,8 +76,8 @@ def should_resend(message: DirectMessage) -> bool:
 
 
 def can_redate(message: DirectMessage) -> bool:
-    """Return whether an order message may get another date. Documents and the books must keep theirs."""
-    return message.body.get("event") in _UNBOOKED_EVENTS
+    """Return whether an order message may get another date. Documents and payments must keep theirs."""
+    return message.body.get("event") in (*_UNBOOKED_EVENTS, *_GOODS_EVENTS)
 
 
 def is_automatic(message: DirectMessage) -> bool:
