@@ -289,7 +289,6 @@ class EventBody(TypedDict, total=False):
     # Invoices and credit notes
     account: IbanAccount
     booked_ms: int
-    goodwill: bool
     collective: CollectiveFields
     due_ms: int
     includes_shipping: bool

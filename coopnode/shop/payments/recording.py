@@ -122,7 +122,7 @@ def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str,
     with suppress(ProtocolError):  # sending the refund reports it
         if (amendment := drafts.build_refund_discount(order, refund)) is not None:
             if order.shipments and any(line.unfulfilled for line in order.lines):
-                amendment["goodwill"] = True
+                amendment = drafts.mark_goodwill(amendment)
             if isinstance(paid_ms := refund.get("paid_ms"), int):
                 amendment["booked_ms"] = to_entered_ms(paid_ms, mailbox.context.config.zone)
             send_seller_event(mailbox, order, amendment)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from fractions import Fraction
+from typing import cast
 
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.decimals import PRICE_PLACES, encode_decimal, round_to_places
@@ -136,6 +137,11 @@ def build_refund_discount(order: OrderState, refund: Mapping[str, object]) -> Ev
     draft = add_discount(expected, min(debt_minor, get_max_discount_minor(expected)))
     lines = tuple(replace(line, quoted=new.quoted) for line, new in zip(order.lines, draft.lines, strict=True))
     return build_event(order, replace(draft, lines=lines))
+
+
+def mark_goodwill(amendment: EventBody) -> EventBody:
+    """Return a discount with the hint that `goodwill` keeps it whole. The order's rules ignore that field."""
+    return cast("EventBody", {**amendment, "goodwill": True})
 
 
 def _get_goods(order: OrderState, *skus: str) -> dict[int, PricedLine]:

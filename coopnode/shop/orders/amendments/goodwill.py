@@ -22,7 +22,7 @@ from coopnode.shop.payments.status import iter_events
 
 def build_next_event(order: OrderState) -> EventBody | None:
     """Return the amendment that grants the goodwill of canceled goods again, or None if none is missing."""
-    has_goodwill = any(event.body.get("goodwill") for event in iter_events(order, OrderEventKind.AMEND))
+    has_goodwill = any(event.message.body.get("goodwill") for event in iter_events(order, OrderEventKind.AMEND))
     if not has_goodwill or order.pending_amendment:
         return None
     amount_minor = min(_get_missing_minor(order), drafts.get_max_discount_minor(order))
@@ -31,7 +31,7 @@ def build_next_event(order: OrderState) -> EventBody | None:
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if body := drafts.build_event(order, drafts.add_discount(order, amount_minor), GOODWILL_KEPT):
             amended = reducer.validate_event(order, OrderSide.SELLER, body)
-            return body | {"goodwill": True} if amended.total.total_minor < order.total.total_minor else None
+            return drafts.mark_goodwill(body) if amended.total.total_minor < order.total.total_minor else None
     return None
 
 
@@ -39,7 +39,7 @@ def _get_missing_minor(order: OrderState) -> int:
     """Return the goodwill that went with canceled goods, less what was granted again."""
     missing_minor = Fraction(0)
     for before, event, after in reducer.iter_transitions(order):
-        if event.kind is not OrderEventKind.AMEND or not event.body.get("goodwill"):
+        if event.kind is not OrderEventKind.AMEND or not event.message.body.get("goodwill"):
             continue
         if event.body.get("reason") == GOODWILL_KEPT:
             missing_minor -= before.total.total_minor - after.total.total_minor
