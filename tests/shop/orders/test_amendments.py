@@ -14,7 +14,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
-from coopnode.shop.orders.batches.rpc_schemas import GetPickList, UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList, ReportShortage, UpdateOrders
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
@@ -131,6 +131,37 @@ def test_goods_are_billed_by_final_weight(shop: OrderEnvironment) -> None:
     assert amend(shop, order, ("CHEESE", "0.4"))["total"]["minor"] == 926
     assert answer(shop, order)["total"]["minor"] == 996
     assert list_totals(shop.send_event("anna", order, "invoice")["invoices"]) == [996]
+
+
+@pytest.mark.parametrize(
+    ("weight", "applied_minor", "accepted_minor"),
+    [("0.52", 1_295, 2_485), ("0.5", 1_245, 2_435), ("0.7", 1_245, 2_933)],
+)
+def test_final_weight_keeps_a_pending_addition(
+    shop: OrderEnvironment, weight: str, applied_minor: int, accepted_minor: int
+) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"))
+    amend(shop, order, ("PAN", 1), reason="As you asked")
+    view = amend(shop, order, ("CHEESE", weight))
+    assert (view["total"]["minor"], view["pending_amendment"]["reason"]) == (applied_minor, "As you asked")
+    assert get_stock(shop, "PAN") == 99
+    assert answer(shop, order)["total"]["minor"] == accepted_minor
+
+
+def test_final_weight_replaces_a_pending_weight(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"))
+    amend(shop, order, ("CHEESE", "0.7"))
+    view = amend(shop, order, ("CHEESE", "0.52"))
+    assert (view["total"]["minor"], view["pending_amendment"]) == (1_295, None)
+
+
+@pytest.mark.parametrize(("action", "total_minor"), [("accept_amendment", 1_298), ("reject_amendment", 1_295)])
+def test_final_weight_keeps_an_offered_substitute(shop: OrderEnvironment, action: str, total_minor: int) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"), ("PAN", 1))
+    run(shop, ReportShortage, sku="PAN", available=0, substitute="SCREW")
+    amend(shop, order, ("CHEESE", "0.52"))
+    answer(shop, order, action)
+    assert shop.view_order("bert", order)["total"]["minor"] == total_minor
 
 
 def test_final_weight_does_not_cost_free_shipping(shop: OrderEnvironment) -> None:

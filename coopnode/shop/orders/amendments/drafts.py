@@ -10,7 +10,7 @@ from typing import cast
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.decimals import PRICE_PLACES, encode_decimal, round_to_places
 from coopnode.protocol.orders import reducer
-from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.amendments import needs_consent, preview_amendment
 from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, ShippingFee, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState, get_price
@@ -41,6 +41,36 @@ def build_event(order: OrderState, draft: OrderState, reason: str = "") -> Event
     fields["reason"] = reason
     fields = select_fields(fields, *(name for name, value in fields.items() if value))
     return {"event": OrderEventKind.AMEND.value, "total_minor": draft.total.total_minor, **fields}
+
+
+def join_proposal(order: OrderState, weighing: EventBody) -> EventBody:
+    """Return final weights that need consent together with the pending amendment, and other weights as they are."""
+    if not needs_consent(order, preview_amendment(order, weighing)):
+        return weighing
+    proposal = _get_proposal(order, weighing)
+    proposal["changes"] = [*proposal.get("changes", ()), *weighing.get("changes", ())]
+    proposal["total_minor"] = preview_amendment(order, proposal).total.total_minor
+    return proposal
+
+
+def renew_proposal(weighed: OrderState, before: OrderState, weighing: EventBody) -> EventBody | None:
+    """Return the amendment that was pending *before* final weights applied, or None if nothing is left to ask."""
+    proposal = _get_proposal(before, weighing)
+    amended = preview_amendment(weighed, proposal)
+    proposal["total_minor"] = amended.total.total_minor
+    return proposal if needs_consent(weighed, amended) else None
+
+
+def _get_proposal(order: OrderState, weighing: EventBody) -> EventBody:
+    """Return the pending amendment as it was sent, without its changes to the weighed lines."""
+    event = next(event for event in reversed(order.history) if event.is_proposal and event.reason is None)
+    proposal = select_fields(event.body, "event", "additions", "shipping", "reason", "restock")
+    if event.message.body.get("shortage") is True:
+        proposal = cast("EventBody", {**proposal, "shortage": True})
+    weighed_lines = {change["line"] for change in weighing.get("changes", ())}
+    if changes := [change for change in event.body.get("changes", ()) if change["line"] not in weighed_lines]:
+        proposal["changes"] = changes
+    return proposal
 
 
 def set_prices(order: OrderState, prices: Mapping[int, LinePrice]) -> OrderState:

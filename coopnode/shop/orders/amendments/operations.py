@@ -46,7 +46,7 @@ def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAme
 
 
 def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> OrderView:
-    """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
+    """Send an amendment, which replaces any pending one unless it only enters weights. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order_operations.check_version(recording.load_sale(tx, context, thread_id), request.expected_version)
@@ -65,7 +65,12 @@ def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges,
     if booked_ms is not None:
         body["booked_ms"] = booked_ms
     recording.send_seller_event(mailbox, order, body)
-    if is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
+    if order.pending_amendment and _is_weighing(order, changes):
+        # By the order's rules, any amendment ends the pending one.
+        weighed = recording.load_sale(tx, context, thread_id)
+        if weighed.pending_amendment is None and (proposal := drafts.renew_proposal(weighed, order, body)):
+            recording.send_seller_event(mailbox, weighed, proposal)
+    elif is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": pending.message_id.hex()}
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
@@ -96,10 +101,23 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
         body = body or _confirm_weights(order, changes)
         if body is None:
             raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
+        if order.pending_amendment and _is_weighing(order, changes):
+            body = drafts.join_proposal(order, body)
         if changes.restock:
             body["restock"] = True
         reducer.validate_event(order, OrderSide.SELLER, body)
     return body
+
+
+def _is_weighing(order: OrderState, changes: OrderChanges) -> bool:
+    """Return whether the changes only enter final weights."""
+    if changes.discount_minor or changes.discount_bp or changes.remove_discounts:
+        return False
+    current = repricing.get_quantities(order)
+    by_weight = {line.quoted["sku"] for line in order.lines if "weight_tolerance_bp" in line.quoted}
+    return changes.shipping_fee_minor is None and all(
+        quantity == current.get(sku) or (sku in by_weight and quantity) for sku, quantity in changes.quantities
+    )
 
 
 def _confirm_weights(order: OrderState, changes: OrderChanges) -> EventBody | None:
@@ -110,7 +128,7 @@ def _confirm_weights(order: OrderState, changes: OrderChanges) -> EventBody | No
         for number in weights.list_unweighed_lines(order)
         if order.lines[number].quoted["sku"] in entered
     ]
-    if not confirmed or order.pending_amendment:
+    if not confirmed:
         return None
     return {
         "event": OrderEventKind.AMEND.value,
