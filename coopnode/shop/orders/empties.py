@@ -22,6 +22,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.models import OrderState
@@ -83,8 +84,7 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
     is_walk_in = not (request.account or request.customer)
     shares: list[_SaleShare] = []
     remaining = request.quantity
-    for thread_id in _list_sales(tx, context, request):
-        order = load_sale(tx, context, thread_id)
+    for thread_id, order in _iter_sales(tx, context, request):
         if is_walk_in and order.balance_due_minor > 0:  # They would pay off a stranger's debt.
             continue
         if shares and order.currency != shares[0].currency:
@@ -109,6 +109,22 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
         sku=truncate_input(request.sku),
         number=request.quantity - remaining,
     ).for_field("quantity")
+
+
+def _iter_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> Iterator[tuple[bytes, OrderState]]:
+    """Yield the sales that may get the empties, latest first, but a customer's unpaid guest orders last.
+
+    Anyone can enter a customer's email or phone at checkout, and would otherwise have their debt paid with the empties.
+    """
+    unverified = []
+    for thread_id in _list_sales(tx, context, request):
+        order = load_sale(tx, context, thread_id)
+        is_guest_order = is_guest_party(order.buyer) and not payment_status.is_entered_by_seller(order)
+        if request.customer and is_guest_order and order.balance_due_minor > 0:
+            unverified.append((thread_id, order))
+        else:
+            yield thread_id, order
+    yield from unverified
 
 
 def _list_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> list[bytes]:

@@ -9,7 +9,9 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.cart import checkout
 from coopnode.shop.orders import empties
+from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import ReceiveEmpties
 from tests.modules.trade_accounts.staff_orders import NAME, add_customer, enter_order, get_amount
 from tests.support.order_environment import FLOUR, OrderEnvironment
@@ -83,6 +85,22 @@ def test_customer_must_be_unambiguous_and_pays_off_their_order_first(env: OrderE
             take_back(env, 2, customer=name)
     receipt = take_back(env, 2, customer="Gil@example.org")
     assert (receipt["credited"]["minor"], receipt["refund"]["minor"]) == (120, 500)
+
+
+def test_guest_who_enters_a_customers_email_gets_their_empties_last(env: OrderEnvironment) -> None:
+    paid = sell(env, 2, is_paid=True, customer={"name": "Gil", "email": "gil@example.org"})
+    env.net.clock.tick(1)
+    token = "t" * 28
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("beer", 2),), PriceLimit(1_120, "EUR", "pick-up"))
+    env.net.run_operation("bert", checkout.check_out, token, [draft], {"name": "Gil", "email": "gil@example.org"}, {})
+    env.post.deliver_all()
+    context = env.net["bert"].context
+    unpaid = context.database.read(checkout.list_checkout_orders, context, token)[0].thread_id.hex()
+    env.send_event("anna", unpaid, "shipment")
+
+    receipt = take_back(env, 3, customer="gil@example.org")
+    assert [(row["order"], row["quantity"]) for row in receipt["returns"]] == [(paid, 2), (unpaid, 1)]
+    assert (receipt["credited"]["minor"], receipt["refund"]["minor"]) == (310, 620)
 
 
 def test_work_is_limited_per_request(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
