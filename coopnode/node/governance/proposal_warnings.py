@@ -15,6 +15,7 @@ from coopnode.node.governance import labels
 from coopnode.node.governance.procedure.schedule import format_moment
 from coopnode.node.governance.schemas import VotingRuleSchema
 from coopnode.node.state.trading_names import TradingNames
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
@@ -66,6 +67,16 @@ def iter_name_warnings(proposal: SignedStatement, names: TradingNames) -> Iterat
         return  # No block will open a poll for this proposal.
     for member_id in names.find_similar(application.fields["name"], application.member_id):
         yield _("The applicant's name resembles that of the member '{name}'.", name=names.get_name(member_id))
+
+
+def iter_applicant_warnings(proposal: SignedStatement, tx: Transaction) -> Iterator[str]:
+    """Yield a warning for each waiting applicant if a proposal would let invitations admit them."""
+    effect = proposal.effect
+    if effect["kind"] != "set_parameter" or (effect["name"], effect["value"]) != ("admission", "invitation"):
+        return
+    applications = tx.gossip_items.list_statements(statements.APPLICATION.encode())
+    for name in sorted({labels.get_applicant_name(application.signed.to_bytes()) for application in applications}):
+        yield _("This also admits the applicant '{name}', unless their invitation is revoked first.", name=name)
 
 
 def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> Iterator[str]:

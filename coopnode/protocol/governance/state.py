@@ -29,7 +29,7 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
-from coopnode.protocol.limits import MAX_RECORDED_NAMES, MAX_TELLERS
+from coopnode.protocol.limits import MAX_INVITATION_USES, MAX_RECORDED_NAMES, MAX_TELLERS
 
 T = TypeVar("T")
 
@@ -534,6 +534,7 @@ class CoopState:
         """Return the state with the poll closed and its last count recorded as the outcome.
 
         Unless the poll has passed, this lifts its interim hold. A newcomer who is refused a vote becomes an associate.
+        Since rules version 2, a rejected admission uses up the applicant's invitation.
         """
         count = poll.last_count or InterimResult(False, False, (), 0)
         amendment = poll.revisions.amendment
@@ -545,6 +546,10 @@ class CoopState:
         effect = poll.effect
         if is_refused and effect["kind"] == "grant_vote" and effect["member"] in self.probations:
             closed = closed.with_member(self.members[effect["member"]].without_readiness(self.slot, ASSOCIATE))
+        if result is PollResult.REJECTED and effect["kind"] == "admit" and self.rules_version >= 2:
+            # All uses, because the applicant has its secret and could apply again under another identity.
+            invitation = statements.decode_statement(effect["application"]).fields["invitation"]
+            closed = replace(closed, invitation_uses={**closed.invitation_uses, invitation: MAX_INVITATION_USES})
         return closed if result is PollResult.PASSED else closed.with_holds_lifted([poll.poll_id])
 
     def with_holds_lifted(self, poll_ids: Iterable[bytes]) -> CoopState:

@@ -463,6 +463,9 @@ class ReferenceState:
         if result in ("rejected", "no_quorum") and subject in self.probations:
             self.members[subject].update(status="associate", since_slot=self.slot, ready_ms=None)
         poll = self.polls.pop(poll_id)
+        effect = parse_statement(poll["proposal"])["effect"]
+        if result == "rejected" and effect["kind"] == "admit" and self.get_number("rules_version") >= 2:
+            self.uses[parse_statement(effect["application"], "application")["invitation"]] = 100
         _, _, chosen, voters = poll["lead"] or (False, False, [], 0)
         amendment = poll["revisions"][1] and parse_statement(poll["revisions"][1])["id"]
         entitled = len(poll["voters"]) // 20

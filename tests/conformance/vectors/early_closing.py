@@ -9,7 +9,14 @@ from msgspec import structs
 
 from coopnode.protocol.governance.polls import InterimResult, PollState
 from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, NEWCOMER, ProbationEntry, ProxyEntry, VersionEntry
-from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
+from tests.conformance.vectors.actions import (
+    AT_MS,
+    BASE_STATE,
+    COOP,
+    add_block_vector,
+    make_application,
+    make_invitation,
+)
 from tests.conformance.vectors.builders import Vector, make_identity, make_key_change, make_member_id, make_vector
 from tests.conformance.vectors.coop_builders import (
     DAY_MS,
@@ -44,6 +51,8 @@ def build_early_count_vectors() -> list[Vector]:
     losing = structs.replace(POLL, count_index=1, last_count=InterimResult(True, False, (), 1))
     add_case("result changed", "there is no extension", losing, "yyyy")
     add_case("timelock", "it still applies", open_poll({"kind": "set_parameter", "name": "x", "value": 1}), "yyyy")
+    admission = open_poll({"kind": "admit", "application": make_application(make_invitation())})
+    add_case("admission rejected", "it uses up the invitation", admission, "nnnn")
     add_case("one ballot missing", "every voter must agree", POLL, "yyy-", "wrong_count")
     represented = structs.replace(POLL, proxies=((POLL.voters[3], POLL.voters[0]),))
     result = [4, 0, True, [], [["votes", [], [], [4, 0]]]]

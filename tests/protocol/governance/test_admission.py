@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -235,6 +236,22 @@ def test_invitation_is_rejected_when_admission_requires_a_vote() -> None:
     harness.enact("admit", application=application, proposer=harness.members[1])
     entry = harness.state.members[APPLICANT.member_id]
     assert (entry.status, entry.sponsor) == (NEWCOMER, harness.members[1].member_id)
+
+
+@pytest.mark.parametrize(
+    ("rules_version", "votes", "is_used_up"), [(2, "nnn", True), (2, "yyy", False), (1, "nnn", False)]
+)
+def test_rejected_admission_uses_up_its_invitation_since_version_2(
+    rules_version: int, votes: str, *, is_used_up: bool
+) -> None:
+    harness = make_coop(3, rules_version=rules_version)
+    invitation = harness.make_invitation(uses=3)
+    poll = harness.open_poll("admit", application=harness.make_admit_action(APPLICANT, invitation)["application"])
+    while harness.state.polls:
+        harness.count_poll(poll, votes)
+    second_identity = harness.make_admit_action(make_member(61), invitation)
+    with raises_rejection(RejectionReason.INVITATION_VOID) if is_used_up else nullcontext():
+        harness.commit_block(second_identity)
 
 
 def test_duplicate_admission_poll_is_void() -> None:

@@ -57,3 +57,37 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     assert "Revoked your attestation for" in bert.run_ok(
         "coop", "attest", net["dora"].member_id.hex(), "local", "--until", "0"
     )
+
+
+def set_admission(net: InMemoryCoop, value: str) -> None:
+    run_poll(net, YES, effect={"kind": "set_parameter", "name": "admission", "value": value})
+    advance_time(net, 2)
+
+
+def test_rejected_applicant_stays_out_when_invitations_suffice_again(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+) -> None:
+    anna = members["anna"]
+    set_admission(net, "vote")
+    for name in ("dora", "emil"):
+        submit_application(net, name)
+    poll = anna.run_ok("vote", "propose", "Admit Dora", "--admit", "dora", "--closes", "3s").splitlines()[-1]
+    advance_time(net, 1)
+    for member in members.values():
+        member.run_ok("vote", "cast", poll, "no")
+    advance_time(net)
+    assert [row["name"] for row in anna.run_json("coop", "applications")["applications"]] == ["emil"]
+
+    set_admission(net, "invitation")
+    assert {row["name"] for row in anna.run_json("coop", "roster")["members"]} == {*NAMES, "emil"}
+
+
+def test_proposal_to_admit_by_invitation_names_waiting_applicants(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+) -> None:
+    anna, bert, _ = members.values()
+    set_admission(net, "vote")
+    submit_application(net, "dora")
+    poll = anna.run_ok("vote", "propose", "Open up", "--set", "admission=invitation", "--closes", "1h").splitlines()[-1]
+    advance_time(net, 1)
+    assert "also admits the applicant 'dora'" in bert.run_ok("vote", "show", poll)
