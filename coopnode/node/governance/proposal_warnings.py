@@ -10,7 +10,7 @@ import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 
 from coopnode.common.features import find_parameter_owner
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, format_datetime
 from coopnode.node.governance import labels
 from coopnode.node.governance.procedure.schedule import format_moment
 from coopnode.node.governance.schemas import VotingRuleSchema
@@ -18,9 +18,10 @@ from coopnode.node.state.trading_names import TradingNames
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
+from coopnode.protocol.governance.effect_types import Effect, get_parameter_name, list_candidates
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 
 
@@ -77,6 +78,24 @@ def iter_applicant_warnings(proposal: SignedStatement, tx: Transaction) -> Itera
     applications = tx.gossip_items.list_statements(statements.APPLICATION.encode())
     for name in sorted({labels.get_applicant_name(application.signed.to_bytes()) for application in applications}):
         yield _("This also admits the applicant '{name}', unless their invitation is revoked first.", name=name)
+
+
+def iter_office_warnings(effect: Effect, state: CoopState, now_ms: int, get_name: labels.NameResolver) -> Iterator[str]:
+    """Yield a warning for each office holder whom voters may expect an election to replace.
+
+    Winners serve alongside those whose terms continue. Only tellers are replaced, and `state.offices` omits them.
+    """
+    if effect["kind"] != "elect":
+        return
+    for member_id, until_ms in state.offices.get(effect["office"], ()):
+        is_only_candidate = list_candidates(effect) == [member_id]
+        if until_ms > now_ms and not is_only_candidate:
+            yield _(
+                "{name} keeps this office until {time}, whoever is elected: to replace them sooner, ask them to "
+                "resign or propose a recall.",
+                name=get_name(member_id),
+                time=format_datetime(until_ms),
+            )
 
 
 def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> Iterator[str]:

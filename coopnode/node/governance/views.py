@@ -378,6 +378,9 @@ class GovernanceView:
         warnings = list(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
         warnings += proposal_warnings.iter_name_warnings(proposal, self._context.get_trading_names(self._tx))
         warnings += proposal_warnings.iter_applicant_warnings(proposal, self._tx)
+        warnings += proposal_warnings.iter_office_warnings(
+            proposal.effect, self._state, self._now_ms, self.get_member_name
+        )
         if poll := self._state.polls.get(proposal.statement_id):
             suspects = poll.voters if poll.effect["kind"] == "spend" else ()
             names = {member_id: self.get_member_name(member_id) for member_id in suspects}

@@ -139,6 +139,18 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
     assert [entry["member"] for entry in offices["board"]] == [bert_id]
     assert not offices.get("chair")
 
+    # An election adds a holder, so voters are told who stays.
+    carl_id = net["carl"].member_id.hex()
+    for office, candidates, is_warned in (
+        ("board", [carl_id], True),
+        ("board", [bert_id, carl_id], True),
+        ("board", [bert_id], False),
+        ("chair", [carl_id], False),
+    ):
+        options = [word for candidate in candidates for word in ("--candidate", candidate)]
+        output = anna.run_ok("vote", "propose", "Successor", "--elect", office, *options)
+        assert ("bert keeps this office until" in output) == is_warned
+
 
 def test_two_of_three_votes_pass_a_suspension(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, carl, dora = members.values()
