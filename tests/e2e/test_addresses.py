@@ -85,6 +85,26 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
     wait_for_sync(shops)
 
 
+def test_applicant_reconnects_after_only_reachable_member_moves(make_shop: ShopMaker) -> None:
+    anna, bert, cora = start_hub_coop(make_shop)
+    dave = make_shop("dave", **BEHIND_ROUTER)
+    cora.stop()  # Nobody is admitted without the third teller.
+    dave.cli("coop", "join", anna.rpc("coop.invite")["invitation"])
+    anna.stop()
+    anna.write_settings(port=str(find_free_port()))
+    start_all([anna, cora, dave])
+    link = wait_until(lambda: get_connectivity(anna)["address_change"], "anna to notice the move")["link"]
+    for member in (bert, cora):
+        member.rpc("coop.join", invitation=link)
+    wait_until(lambda: "send dave this link" in anna.cli("status"), "anna to name the newcomer")
+
+    with pytest.raises(NodeError, match="is not a member of this co-op"):
+        dave.rpc("coop.join", invitation=dave.url)
+    assert f"at {link}" in dave.cli("coop", "join", link)
+    wait_until(lambda: dave.get_status()["is_member"], "dave to learn of the admission")
+    wait_until(lambda: get_connectivity(anna)["address_change"] is None, "dave to connect")
+
+
 def test_link_to_a_restored_node_shuts_out_its_old_machine(make_shop: ShopMaker, tmp_path: Path) -> None:
     anna = make_shop("anna")
     bert = make_shop("bert", **BEHIND_ROUTER)

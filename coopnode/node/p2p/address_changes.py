@@ -19,6 +19,7 @@ from coopnode.node.p2p.reachability.service import ReachabilityService
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
+from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.overlay import is_full_mesh
 
 log = logging.getLogger(__name__)
@@ -32,7 +33,7 @@ class OwnAddress(Struct, frozen=True):
     urls: tuple[str, ...]
     """Best first. Empty if it only dials out."""
     uninformed: tuple[bytes, ...] = ()
-    """The members who have not been connected since the first URL changed."""
+    """The members and applicants who have not been connected since the first URL changed."""
 
 
 def load_own_address(tx: Transaction, context: NodeContext) -> OwnAddress | None:
@@ -82,8 +83,10 @@ def _exclude(member_ids: Sequence[bytes], excluded: Collection[bytes]) -> tuple[
 
 
 def _list_dependent_members(tx: Transaction, context: NodeContext) -> list[bytes]:
-    """Return the members whom we expect to connect to us once they know where we are."""
+    """Return the members and applicants whom we expect to connect to us once they know where we are."""
     members = context.require_state().current
+    # An applicant knows only the addresses in their invitation, and would never learn of their admission.
+    applicants = {item.member_id for item in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
 
     def has_other_way(member_id: bytes) -> bool:
         contact = get_contact(tx, member_id)
@@ -95,6 +98,6 @@ def _list_dependent_members(tx: Transaction, context: NodeContext) -> list[bytes
     # In a large co-op, most members never connect to us, and hear of the change by gossip.
     return [
         member_id
-        for member_id in members
+        for member_id in sorted(applicants.union(members))
         if member_id != context.member_id and (is_full_mesh(len(members)) or not has_other_way(member_id))
     ]

@@ -476,7 +476,7 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
 
 def _list_polled_addresses(tx: Transaction, context: NodeContext, code: InvitationCode | None) -> list[PeerAddressRow]:
     addresses = [] if code is None else list_invitation_addresses(code)
-    if context.has_left or context.publisher.is_awaiting_key_vote(context.require_coop()):
+    if code is not None or context.has_left or context.publisher.is_awaiting_key_vote(context.require_coop()):
         # A restore or `coop join` saves where the members are. Our invitation can be years old, and a founder has none.
         addresses = [address for address in tx.peers.list_addresses() if address.is_from_invitation] + addresses
     return list({address.url: address for address in addresses}.values())

@@ -1,4 +1,4 @@
-"""Reconnects a member to its co-op, given an invitation or another member's address.
+"""Reconnects a member or applicant to its co-op, given an invitation or another member's address.
 
 Only the addresses in an invitation matter here, so it may be expired or used up. An address is saved once a member has
 proved to answer there. Either side may be a former member with open orders.
@@ -23,6 +23,11 @@ from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.circuits import get_direct_url
+
+
+def is_address_for_known_coop(context: NodeContext, text: str) -> bool:
+    """Return whether *text* is no invitation, and this node has a roster against which to check it as an address."""
+    return context.coop is not None and not join.is_invitation(text)
 
 
 async def reconnect(context: NodeContext, text: str, host: PeerHost | None = None) -> list[PeerAddressRow]:

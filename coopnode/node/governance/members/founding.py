@@ -137,12 +137,12 @@ def _check_urls(urls: list[str]) -> Message | None:
 async def join_coop(
     context: NodeContext, request: rpc_schemas.JoinCoop, host: PeerHost | None = None
 ) -> rpc_schemas.JoinResult:
-    """Apply for membership in a co-op, or reconnect a member to theirs. *host* is the running node, if any.
+    """Apply for membership in a co-op, or reconnect a member or applicant. *host* is the running node, if any.
 
     Cannot run in one transaction, because it alternates database writes with network requests. Raises NodeError.
     """
     verified = []
-    if context.is_member or context.has_left:
+    if context.is_member or context.has_left or reconnect.is_address_for_known_coop(context, request.invitation):
         verified = await reconnect.reconnect(context, request.invitation, host)
         addresses = context.database.read(list_other_urls, context)
     else:

@@ -148,8 +148,8 @@ def describe_unconfirmed_stall(since_ms: int) -> models.LivenessFinding:
 def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> models.LivenessFinding:
     """Tell an applicant that the tellers are overdue."""
     text = Message(
-        "Your admission has been waiting since {time:datetime}, probably for a member who is offline: keep this node "
-        "running, and ask the member who invited you.",
+        "Your admission has been waiting since {time:datetime}, probably for a member who is offline or has moved: ask "
+        "the member who invited you, and enter any new address with `coopnode coop join`.",
         time=since_ms,
     )
     return models.LivenessFinding("admission_stalled", "error", text, _describe_quorum(quorum, total))

@@ -13,7 +13,7 @@ from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.qr import read_qr_code
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.governance.members.rpc_schemas import CreateCoop, JoinCoop
-from coopnode.node.p2p import join
+from coopnode.node.p2p import join, reconnect
 from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.node.state.context import NodeContext
@@ -115,7 +115,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch():
                 command = await parse_coop_form(request, form)
                 with errors.catch(get_main_field(command)):
-                    if isinstance(command, JoinCoop):
+                    if isinstance(command, JoinCoop) and not reconnect.is_address_for_known_coop(
+                        node.context, command.invitation
+                    ):
                         await join.check_invitation(node.context, command.invitation)
                     operation: RpcRequest[Any] = command
                     await admin.execute(request, operation)
