@@ -16,6 +16,7 @@ from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.search import tokenizer
 
 DAYS = ("Mo", "Tu", "We", "Th", "Fr", "Sa", "Su")
+MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _DAY_ABBREVIATIONS = {
     "en": DAYS,
     "de": ("Mo", "Di", "Mi", "Do", "Fr", "Sa", "So"),
@@ -32,6 +33,11 @@ _CLOCK = r"(\d{1,2})(?:[:.h](\d{2}))?(?: ?(?:h|uhr|o'clock)\b)?"
 _SPAN = re.compile(rf"\b{_CLOCK} ?(?:-|–|to|bis|a) ?{_CLOCK}", re.IGNORECASE)
 _DAILY = re.compile(r"\b(?:daily|every day|taglich|tous les jours)\b", re.IGNORECASE)
 _AM_PM = re.compile(r"\b(\d{1,2})(?:[:.](\d{2}))? ?([ap])\.?m\b\.?", re.IGNORECASE)
+_MONTH = r"([a-z]{3,})\.?"
+_DAY_OF_MONTH = r"(\d{1,2})(?:\.|st|nd|rd|th|er)?"
+_UNTIL = r" ?(?:-|–|to|bis|au) ?"
+_MONTH_FIRST = re.compile(rf"{_MONTH} {_DAY_OF_MONTH}(?:{_UNTIL}(?:{_MONTH} )?{_DAY_OF_MONTH})?:? (\w.*)")
+_DAY_FIRST = re.compile(rf"(?:{_DAY_OF_MONTH}(?: {_MONTH})?{_UNTIL})?{_DAY_OF_MONTH} {_MONTH}:? (\w.*)")
 _NOON = 12
 VALID_YEARS = range(2000, 3000)
 """Years accepted for a departure time."""
@@ -40,15 +46,17 @@ VALID_YEARS = range(2000, 3000)
 def parse_opening_hours(text: str) -> str:
     """Convert opening hours to OpenStreetMap syntax: "Mon-Fri 8-18" becomes "Mo-Fr 08:00-18:00".
 
+    Rules are separated by semicolons. One may start with a date or a period: "25-28 December closed".
     Raises InvalidInputError if they cannot be parsed.
     """
     from opening_hours import validate  # a large library
 
     plain = " ".join(text.replace("\n", "; ").split()).strip("; ")
-    for candidate in (plain, _normalize_hours(plain)):
+    # "Dec 20-23" would be valid as hours, so dates come first.
+    for candidate in (plain, "; ".join(map(_normalize_rule, plain.split(";"))), _normalize_hours(plain)):
         if validate(candidate):
             return candidate
-    raise InvalidInputError("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Sa 08:00-12:00.")
+    raise InvalidInputError("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Dec 24 08:00-12:00.")
 
 
 def format_opening_hours(hours: str) -> str:
@@ -94,6 +102,35 @@ def _lookup_time_zone(lat_e2: int, lon_e2: int) -> ZoneInfo | None:
     except (ZoneInfoNotFoundError, ValueError):
         return None
     return tzinfo if isinstance(tzinfo, ZoneInfo) else None
+
+
+def _normalize_rule(text: str) -> str:
+    """Like `_normalize_hours`, for one rule that may start with a date or a period."""
+    plain = tokenizer.fold_text(text.strip())
+    is_french_tuesday = i18n.get_locale() == "fr" and plain.startswith("mar ") and _SPAN.match(plain, len("mar "))
+    if not is_french_tuesday and (match := _MONTH_FIRST.fullmatch(plain)):
+        first_month, first_day, last_month, last_day, hours = match.groups()
+    elif match := _DAY_FIRST.fullmatch(plain):
+        first_day, first_month, last_day, last_month, hours = match.groups()
+    else:
+        return _normalize_hours(plain)
+    ends = ((first_month or last_month, first_day), (last_month or first_month, last_day))
+    dates = [(_find_month(month), int(day)) for month, day in ends if day]
+    if not all(month for month, _ in dates):
+        return _normalize_hours(plain)
+    period = "-".join(f"{month} {day:02d}" for month, day in dates)
+    return f"{period} {_normalize_hours(hours)}"
+
+
+def _find_month(word: str) -> str | None:
+    """Return the standard abbreviation of the one month whose name starts with *word* in a supported language."""
+    months = {
+        MONTHS[number - 1]
+        for language in i18n.LANGUAGES
+        for number, name in i18n.get_cldr_locale(language).months["format"]["wide"].items()
+        if tokenizer.fold_text(name).startswith(word)
+    }
+    return months.pop() if len(months) == 1 else None
 
 
 def _normalize_hours(text: str) -> str:

@@ -29,11 +29,21 @@ LUCERNE = SearchLocation(470_500_000, 83_000_000)
         ("fr", "lu-ve 8h30-12h, 14h-18h; di fermé", "Mo-Fr 08:30-12:00, 14:00-18:00; Su off"),
         ("fr", "mardi à samedi 9h-19h", "Tu-Sa 09:00-19:00"),
         ("en", "24/7", "24/7"),
+        ("en", "Tu-Sa 9-17; Dec 24 9-13; Dec 25-28 off", "Tu-Sa 09:00-17:00; Dec 24 09:00-13:00; Dec 25-Dec 28 off"),
+        ("en", "Mon 9-17; December 24th to January 2nd closed", "Mo 09:00-17:00; Dec 24-Jan 02 off"),
+        ("en", "Mon 9-17; Dec 20-23 closed", "Mo 09:00-17:00; Dec 20-Dec 23 off"),
+        ("fr", "mar 9 - 12", "Tu 09:00-12:00"),
+        ("en", "Mon 9-17; 1 March 9 am to 1 pm", "Mo 09:00-17:00; Mar 01 09:00-13:00"),
+        ("de", "Di-Sa 9-17; 27.-31. Dezember geschlossen", "Tu-Sa 09:00-17:00; Dec 27-Dec 31 off"),
+        ("fr", "mar 9-12; 15 juillet au 1er août fermé", "Tu 09:00-12:00; Jul 15-Aug 01 off"),
     ],
 )
 def test_informal_hours_are_normalized(language: str, text: str, expected: str) -> None:
     with i18n.use_locale(language):
         assert opening_hours.parse_opening_hours(text) == expected
+        # The profile form shows the hours formatted, and parses them again when it is saved.
+        shown = opening_hours.format_opening_hours(expected)
+        assert opening_hours.parse_opening_hours(shown).replace("closed", "off") == expected
 
 
 def test_di_is_tuesday_in_german_and_sunday_in_french() -> None:
@@ -44,7 +54,7 @@ def test_di_is_tuesday_in_german_and_sunday_in_french() -> None:
     assert parsed == ["Tu 09:00-12:00", "Su 09:00-12:00"]
 
 
-@pytest.mark.parametrize("text", ["", "whenever", "8-18 Mo 99-100"])
+@pytest.mark.parametrize("text", ["", "whenever", "8-18 Mo 99-100", "Mo 9-17; 24 jui closed", "Mo 9-17; Dec 32 off"])
 def test_invalid_hours_error_shows_example(text: str) -> None:
     with pytest.raises(InvalidInputError, match="in this form: Mo-Fr"):
         opening_hours.parse_opening_hours(text)
