@@ -180,4 +180,5 @@ def _to_days_form(view: DeliveryDaysView) -> Form:
         "weekdays": "\n".join(map(str, view.weekdays)),
         "capacity": str(view.capacity or ""),
         "closed": "\n".join(view.closed),
+        "extra": "\n".join(view.extra),
     }

@@ -155,6 +155,7 @@ def set_delivery_days(tx: Transaction, context: NodeContext, request: schemas.Se
         request.hours,
         request.capacity,
         _parse_periods(request.closed),
+        extra=_parse_extra_days(request.extra),
     )
     delivery_days.publish_schedule(tx, context, method, schedule)
     return PublishResult(get_publication_status(tx, context))
@@ -189,6 +190,7 @@ def list_delivery_days(
                 hours=schedule.hours,
                 capacity=schedule.capacity,
                 closed=tuple("..".join(map(str, dict.fromkeys(period))) for period in published[method].closed),
+                extra=tuple(map(str, schedule.extra)),
                 days=[schemas.BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
             )
         )
@@ -236,6 +238,13 @@ def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
     if len(periods) > schedules.MAX_CLOSED_PERIODS:
         raise InvalidInputError("Enter at most {limit} closed dates or periods.", limit=schedules.MAX_CLOSED_PERIODS)
     return tuple(sorted(periods))
+
+
+def _parse_extra_days(texts: Iterable[str]) -> tuple[date, ...]:
+    days = {parse_date(text.strip(), "extra") for text in texts}
+    if len(days) > schedules.MAX_EXTRA_DAYS:
+        raise InvalidInputError("Enter at most {limit} extra dates.", limit=schedules.MAX_EXTRA_DAYS).for_field("extra")
+    return tuple(sorted(days))
 
 
 # Holidays

@@ -107,6 +107,7 @@ class DeliveryDaysView(Struct, kw_only=True):
     hours: str
     capacity: int | None
     closed: tuple[str, ...]
+    extra: tuple[str, ...]
     days: list[BookedDay]
     """The next open days, and all that have orders."""
 
@@ -145,6 +146,8 @@ class SetDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.set"):
     """Orders per day."""
     closed: tuple[str, ...] = ()
     """Dates such as 2027-12-24, or periods such as 2027-08-02..2027-08-15."""
+    extra: tuple[str, ...] = ()
+    """Dates to offer besides the weekdays, such as 2027-12-23."""
 
 
 class RemoveDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.remove"):

@@ -16,6 +16,7 @@ BOOKING_HORIZON_DAYS = 42
 MAX_CUTOFF_DAYS = 28
 MAX_HOURS_BYTES = 40
 MAX_CLOSED_PERIODS = 50
+MAX_EXTRA_DAYS = 50
 MINUTES_PER_DAY = 24 * 60
 
 
@@ -37,6 +38,8 @@ class DeliverySchedule(Struct, frozen=True, omit_defaults=True):
     """(first day, last day)"""
     full: tuple[date, ...] = ()
     """The days on which the capacity is used up. The seller's node maintains it."""
+    extra: Annotated[tuple[date, ...], Meta(max_length=MAX_EXTRA_DAYS)] = ()
+    """Days that are offered whatever their weekday, unless they are closed."""
 
     @property
     def zone(self) -> tzinfo:
@@ -53,7 +56,8 @@ class DeliverySchedule(Struct, frozen=True, omit_defaults=True):
 
     def is_closed(self, day: date) -> bool:
         """Return whether there is no delivery on a day."""
-        return day.isoweekday() not in self.weekdays or any(first <= day <= last for first, last in self.closed)
+        is_offered = day.isoweekday() in self.weekdays or day in self.extra
+        return not is_offered or any(first <= day <= last for first, last in self.closed)
 
     def list_open_days(self, now_ms: int, *, ignore_cutoff: bool = False) -> list[date]:
         """Return the days that can be ordered for now, earliest first."""

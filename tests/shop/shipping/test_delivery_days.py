@@ -154,6 +154,15 @@ def test_closing_a_day_keeps_its_orders_and_flags_them(shop: OrderEnvironment) -
     assert (view["status"], view["delivery_date"]) == ("accepted", "")
 
 
+def test_extra_date_can_be_booked_from_another_site_unless_it_is_closed(shop: OrderEnvironment) -> None:
+    wednesday = "2027-03-03"
+    set_days(shop, extra=[wednesday, "2027-03-04"], closed=["2027-03-04"], capacity=1)
+    assert list_published_days(shop) == (TUESDAY, wednesday)
+    view = shop.view_order("bert", shop.buy(data={"delivery_date": wednesday}))
+    assert (view["status"], view["delivery_date"]) == ("accepted", wednesday)
+    assert list_published_days(shop) == (TUESDAY, FRIDAY)
+
+
 def test_invalid_schedules_are_explained(shop: OrderEnvironment) -> None:
     cases: list[tuple[dict[str, Any], str]] = [
         ({"method": "drone"}, "parcel, pick-up"),
@@ -163,6 +172,7 @@ def test_invalid_schedules_are_explained(shop: OrderEnvironment) -> None:
         ({"capacity": 0}, "at least 1 order"),
         ({"time_zone": "Berlin"}, "Unknown time zone"),
         ({"closed": ["2027-03-09..2027-03-01"]}, "not a valid date or period"),
+        ({"extra": ["Christmas Eve"]}, "date"),
     ]
     for fields, message in cases:
         with pytest.raises(InvalidInputError, match=message):

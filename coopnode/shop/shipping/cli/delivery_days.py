@@ -36,6 +36,7 @@ def delivery_days() -> None:
 @click.option("--hours", default="", help="Hours to show to buyers, such as 14:00-18:00.")
 @click.option("--capacity", type=int, help="Orders per day. Default: no limit.")
 @click.option("--closed", multiple=True, help="A date, or a period such as 2027-08-02..2027-08-15. Repeatable.")
+@click.option("--extra", multiple=True, help="A date to offer besides the weekdays. Repeatable.")
 @replace_option
 def set_days(state: CliContext, method: str, weekdays: tuple[str, ...], *, replace: bool, **fields: Any) -> None:
     """Offer METHOD only on these weekdays, replacing its previous days.
@@ -58,6 +59,8 @@ def _print_days(result: DeliveryDaysList) -> None:
         output.print_line(f"Cut-off: {schedule.cutoff_time} {schedule.time_zone}, days before: {schedule.cutoff_days}")
         if schedule.closed:
             output.print_line(f"Closed: {', '.join(schedule.closed)}")
+        if schedule.extra:
+            output.print_line(f"Extra: {', '.join(schedule.extra)}")
         rows = (
             (day.date, day.order_count, "closed" if day.is_closed else schedule.capacity or "") for day in schedule.days
         )
