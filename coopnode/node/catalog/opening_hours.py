@@ -38,6 +38,8 @@ _DAY_OF_MONTH = r"(\d{1,2})(?:\.|st|nd|rd|th|er)?"
 _UNTIL = r" ?(?:-|–|to|bis|au) ?"
 _MONTH_FIRST = re.compile(rf"{_MONTH} {_DAY_OF_MONTH}(?:{_UNTIL}(?:{_MONTH} )?{_DAY_OF_MONTH})?:? (\w.*)")
 _DAY_FIRST = re.compile(rf"(?:{_DAY_OF_MONTH}(?: {_MONTH})?{_UNTIL})?{_DAY_OF_MONTH} {_MONTH}:? (\w.*)")
+_FRENCH_TUESDAY = re.compile(rf"\bmar(?= {_SPAN.pattern})", re.IGNORECASE)
+"""Followed by hours, which would otherwise be read as days in March."""
 _NOON = 12
 VALID_YEARS = range(2000, 3000)
 """Years accepted for a departure time."""
@@ -52,6 +54,8 @@ def parse_opening_hours(text: str) -> str:
     from opening_hours import validate  # a large library
 
     plain = " ".join(text.replace("\n", "; ").split()).strip("; ")
+    if i18n.get_locale() == "fr":
+        plain = _FRENCH_TUESDAY.sub("mardi", plain)
     # "Dec 20-23" would be valid as hours, so dates come first.
     for candidate in (plain, "; ".join(map(_normalize_rule, plain.split(";"))), _normalize_hours(plain)):
         if validate(candidate):
@@ -107,8 +111,7 @@ def _lookup_time_zone(lat_e2: int, lon_e2: int) -> ZoneInfo | None:
 def _normalize_rule(text: str) -> str:
     """Like `_normalize_hours`, for one rule that may start with a date or a period."""
     plain = tokenizer.fold_text(text.strip())
-    is_french_tuesday = i18n.get_locale() == "fr" and plain.startswith("mar ") and _SPAN.match(plain, len("mar "))
-    if not is_french_tuesday and (match := _MONTH_FIRST.fullmatch(plain)):
+    if match := _MONTH_FIRST.fullmatch(plain):
         first_month, first_day, last_month, last_day, hours = match.groups()
     elif match := _DAY_FIRST.fullmatch(plain):
         first_day, first_month, last_day, last_month, hours = match.groups()
