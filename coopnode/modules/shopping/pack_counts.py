@@ -29,7 +29,13 @@ from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _MICRO_PER_MILLI = 1_000
 _MICRO_PER_PIECE = 1_000_000
-_MULTIPACK = re.compile(r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?(?:kg|gr?|[cm]?l|lit(?:re|er))\b")
+_MULTIPACK = re.compile(
+    r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?"
+    r"(kg|gr?|[cm]?l|lit(?:re|er)s?|(?:fl )?oz|lbs?|pints?|quarts?|gal(?:lons?)?)\b"
+)
+_MIXED_NUMBER = re.compile(r"(?<![^\s(])([1-9]) ([1-7])/([248])\b")
+"""Matches "1 1/2", but not the gauge in "#8 1/2 lb"."""
+_POUNDS_AND_OUNCES = re.compile(r"(?<![\w.,/])(\d{1,3}) lbs? (1[0-5]|[1-9]) oz\b")
 _TITLE_AMOUNT = re.compile(r"(?<![\w.,/])(\d+(?:[.,/]\d+)?) ?(fl oz|[^\W\d_]+)\b")
 _TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI", "QTI", "GLI", "OZA", "MTR", "FOT"})
 _PIECES = re.compile(
@@ -364,6 +370,13 @@ def _count_dozens(title: str) -> int:
 def _parse_title_amount(title: str) -> BaseAmount | None:
     """Return the total weight or volume in a title ("2,5 kg", "6 x 0.5 l"), or else its only length in meters."""
     plain = _normalize_title(title)
+    count = 1
+    if (multipack := _MULTIPACK.search(plain)) and int(multipack[1]):
+        count = int(multipack[1])
+        plain = f"{multipack[2]} {multipack[3]}"  # Any other amount may be the total.
+    # Four decimals, because three could be read as thousands.
+    plain = _MIXED_NUMBER.sub(lambda parts: f"{int(parts[1]) + int(parts[2]) / int(parts[3]):.4f}", plain)
+    plain = _POUNDS_AND_OUNCES.sub(lambda parts: f"{16 * int(parts[1]) + int(parts[2])} oz", plain)
     amounts = [
         amount
         for number, word in _TITLE_AMOUNT.findall(plain)
@@ -380,10 +393,7 @@ def _parse_title_amount(title: str) -> BaseAmount | None:
         amount = amounts[0]
     else:
         amount = None
-    multipack = _MULTIPACK.search(plain)
-    return (
-        (amount[0], amount[1] * int(multipack[1])) if amount is not None and multipack and int(multipack[1]) else amount
-    )
+    return amount and (amount[0], amount[1] * count)
 
 
 def _normalize_title(title: str) -> str:

@@ -85,6 +85,32 @@ def test_pack_count_covers_demand(demand: RequiredAmount, product: Any, pack_siz
     assert (pack.size, pack.get_quantity_needed(demand)) == (pack_size, needed)
 
 
+@pytest.mark.parametrize(
+    ("line", "title", "needed"),
+    [
+        ("4 l cola", "Cola 12 x 12 fl oz", 1),
+        ("60 oz beans", "Beans 4 x 15 oz", 1),
+        ("8 pints milk", "Milk 2 x 4 pints", 1),
+        ("2 kg yogurt", "Yogurt 4 x 125 g (500 g)", 4),
+        ("6 l water", "Water 6 x 0.5 l (16.9 fl oz)", 2),
+        ("3 lb flour", "Flour 1 1/2 lb", 2),
+        ("3 lb flour", "Flour, 1½ lb", 2),
+        ("9 lb flour", "Flour 1 1/8 lb", 8),
+        ("3 lb nails", "Nails #8 1/2 lb", 6),
+        ("3 lb ham", "Ham 1 lb 8 oz", 2),
+        ("3 lb ham", "Ham 1 lb (16 oz)", 3),
+        ("3 lb ham", "Ham 1 lb 16 oz", 3),
+    ],
+)
+def test_amount_in_several_parts_is_read_whole(line: str, title: str, needed: int) -> None:
+    parsed = parse_line(line)
+    assert parsed is not None
+    demand = pack_counts.get_required_amount(parsed)
+    pack = pack_counts.build_pack_option(make_listing(title), demand)
+    assert pack is not None
+    assert pack.get_quantity_needed(demand) == needed
+
+
 def test_incompatible_unit_gives_no_pack() -> None:
     assert pack_counts.build_pack_option(make_listing("Juice, 1 l"), KILO) is None
     assert (
