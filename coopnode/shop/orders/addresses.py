@@ -227,7 +227,8 @@ def parse_postcode(country: str, text: str) -> str:
     separated = (
         compact if separator is None else compact[: separator.start()] + separator[0] + compact[separator.start() :]
     )
-    for candidate in (entered, bare, compact, separated, f"{country}-{compact}"):
+    zip_plus_four = f"{compact[:5]}-{compact[5:]}"  # The example is a short ZIP code, which has no separator.
+    for candidate in (entered, bare, compact, separated, zip_plus_four, f"{country}-{compact}"):
         if re.fullmatch(rules.postcode_pattern, candidate, re.ASCII):
             return candidate
     raise InvalidInputError(
