@@ -128,6 +128,7 @@ def build_tables(
         "bad_debts": _sum(Message("Bad debts"), bad_debts, "order party place tax_percent", *_BAD_DEBTS),
         "payments": _sum_payments(filter(_is_buyers_payment, booked)),
         **_build_open_items(entries, get_party),
+        "prepaid_credit": _sum_prepaid_credit(entries),
         "member_balances": _sum_member_balances(entries),
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
@@ -202,6 +203,12 @@ def _describe_fee_claim(claim: list[LedgerEntry]) -> LedgerEntry:
     issued_on = min((entry.document_day for entry in invoices), default=date.min)
     due = max(issued_on, to_date(get_due_ms(claim[0].statement_month), UTC))
     return replace(claim[0], invoice=", ".join(entry.number for entry in invoices), due=str(due))
+
+
+def _sum_prepaid_credit(entries: Iterable[LedgerEntry]) -> ReportTable:
+    """Return the customers' unspent credit. It belongs to no order, so the open items omit it."""
+    table = _sum(Message("Prepaid credit"), entries, "currency", _Column(_OPEN.title, _DEBIT, (Account.PREPAID,)))
+    return replace(table, rows=[row for row in table.rows if row.amounts[0].minor])
 
 
 def _sum_member_balances(entries: Iterable[LedgerEntry]) -> ReportTable:

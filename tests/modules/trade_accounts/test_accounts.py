@@ -14,6 +14,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import to_date
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts import accounts, handlers
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
@@ -280,6 +281,21 @@ def test_exemption_does_not_cover_the_order_for_a_group_buy() -> None:
     assert [
         get_exemption_reason(account, request) for request in (RequestBody(), RequestBody(for_group_buy="oats"))
     ] == ["School", ""]
+
+
+def test_month_end_reports_unspent_credit(env: OrderEnvironment) -> None:
+    def list_credit() -> list[int]:
+        year = to_date(env.net["anna"].context.env.now_ms(), env.net["anna"].context.config.zone).year
+        tables = env.post.execute("anna", rpc(GetBookReport), period=str(year))["tables"]
+        return [row["amounts"][0]["minor"] for row in tables["prepaid_credit"]["rows"]]
+
+    set_terms(env)
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount="15")
+    assert list_credit() == [-1_500]
+    env.buy()
+    assert list_credit() == [-550]
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount="5.50", is_repayment=True)
+    assert list_credit() == []
 
 
 def test_late_top_up_pays_orders_on_its_own_day_or_on_theirs(env: OrderEnvironment) -> None:
