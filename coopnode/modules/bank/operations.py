@@ -141,7 +141,11 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     if not all(map(str.strip, request.order.split(","))):
         raise InvalidInputError("Enter an order number.")
     if keys := (invoices := InvoiceIndex(mailbox)).bills.search(request.order):
-        if left_minor < 0 or not (parts := service.spread_amount(amount_minor, invoices.bills.get_due(keys, row))):
+        if left_minor < 0:
+            raise InvalidInputError(
+                "A debit cannot be assigned to a fee or commission. Have it marked as paid, and ignore it here."
+            )
+        if not (parts := service.spread_amount(amount_minor, invoices.bills.get_due(keys, row))):
             raise InvalidInputError("This fee or commission has no such amount outstanding.")
         for bill, part_minor in parts.items():
             service.allocate_bill(mailbox, row, bill, part_minor)

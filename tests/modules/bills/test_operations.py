@@ -113,6 +113,8 @@ def test_only_an_exact_transfer_is_booked_unaided(env: OrderEnvironment, name: s
     pay(env, name, -minor, reference)
     ids = {row["review_reason"]: row["id"] for row in env.post.execute(name, rpc(ListBankTransactions))["transactions"]}
     assert ids.keys() == {"other_amount", "other_account", "unexpected_debit"}
+    with pytest.raises(InvalidInputError, match="Have it marked as paid"):
+        env.post.execute(name, rpc(AssignBankTransaction), transaction=ids["unexpected_debit"], order=reference)
     env.post.execute(name, rpc(AssignBankTransaction), transaction=ids["other_amount"], order=reference)
     pay(env, name, minor - 500, reference.lower().replace("-", " "))
     assert get_bill(env, name)["outstanding"]["minor"] == 0
