@@ -105,7 +105,7 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
             ).for_field("quantity")
     raise InvalidInputError(
         "You cannot take back more empties of '{sku}' than were sold and not yet returned: {number}. "
-        "Check the quantity, the product and the customer.",
+        "Check the product and the customer, or refund the rest as a discount on one of their orders.",
         sku=truncate_input(request.sku),
         number=request.quantity - remaining,
     ).for_field("quantity")

@@ -64,6 +64,16 @@ def test_walk_in_draws_only_on_anonymous_sales_that_are_paid_and_handed_over(env
     assert env.view_order("anna", paid)["payment"]["status"] == "paid"
 
 
+def test_empties_from_elsewhere_can_be_refunded_as_a_discount(env: OrderEnvironment) -> None:
+    order = sell(env, 2, is_paid=True)
+    with pytest.raises(InvalidInputError, match="refund the rest as a discount"):
+        take_back(env, 3)
+    take_back(env, 2)
+    env.send_event("anna", order, "refund", amount_minor=310, method="cash")
+    view = env.view_order("anna", order)
+    assert (view["total"]["minor"], view["payment"]["status"]) == (2 * 250 - 310, "paid")
+
+
 def test_each_deposit_is_paid_out_once(env: OrderEnvironment) -> None:
     sell(env, 4, is_paid=True)
     take_back(env, 1, refund_by="")
