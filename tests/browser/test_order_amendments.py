@@ -10,6 +10,7 @@ from playwright.async_api import Page, expect
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CreateOrder, GetOrder
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -154,3 +155,28 @@ async def test_guest_cancels_an_item_while_another_seller_is_offline(page: Page,
         await check_page(page, "order-partial-cancellation")
         await accepted.get_by_role("button", name="Cancel order").click()
         await expect(accepted.locator(".sum")).to_contain_text("€5.00")
+
+
+async def test_addition_by_phone_for_another_sites_guest_becomes_its_own_order(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    stock_shop(market)
+    draft = SellerOrderDraft(market.net["anna"].member_id, (("MILK", 8),), PriceLimit(10**5, "EUR", "parcel"))
+    customer = {"name": "Clara Muster", "email": "clara@example.org", "shipping_address": ADDRESS}
+    market.net.run_operation(
+        "bert", checkout.check_out, access_token=TOKEN, drafts=[draft], customer=customer, destination={}
+    )
+    market.post.deliver_all()
+    changes = {"quantities": [["MILK", 11], ["PAN", 1]]}
+    market.net.run_operation("anna", rpc(AmendOrder), order="2027-00001", changes=changes)
+    async with serve_member(market.net) as shop:
+        await log_in_seller(page, shop)
+        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await check_page(page, "amendment-other-site")
+        await page.get_by_role("button", name="Withdraw and order separately").click()
+        await page.get_by_role("button", name="Create order").click()
+        await expect(page.get_by_text("Belongs with order 2027-00001.")).to_be_visible()
+    first, second = (market.net.run_operation("anna", rpc(GetOrder), order=f"2027-0000{number}") for number in (1, 2))
+    assert (first["pending_amendment"], first["lines"][0]["quantity"]) == (None, 8)
+    goods = [(line["sku"], line["quantity"]) for line in second["lines"] if not line["is_deposit"]]
+    assert sorted(goods) == [("MILK", 3), ("PAN", 1)]
+    assert second["customer"]["email"] == "clara@example.org"

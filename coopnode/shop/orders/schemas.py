@@ -165,6 +165,11 @@ class AmendmentSchema(ApiResponse, frozen=True, kw_only=True):
     shipping_fee: AmountChangeSchema
     total: AmountChangeSchema
 
+    @property
+    def only_adds_goods(self) -> bool:
+        """Whether a second order could take the amendment's place."""
+        return bool(self.lines) and all(line.quantity > line.previous_quantity for line in self.lines)
+
 
 class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     """A shipment."""

@@ -82,6 +82,7 @@ ACCESS = {
     "/admin/orders/export": ("OMA", ""),
     "/admin/orders/{order}/erase": ("", "OM"),
     "/admin/orders/{order}/honor": ("", "OM"),
+    "/admin/orders/{order}/separate": ("", "OMF"),
     "/admin/orders/{order}/close": ("", "OM"),  # Fulfillment may only close what was not collected.
     "/admin/orders/{order}/write-off": ("", "OMA"),
     "/admin/orders/{order}/refund": ("", "OMA"),

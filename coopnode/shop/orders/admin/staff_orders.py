@@ -9,10 +9,12 @@ import msgspec
 from aiohttp import web
 
 from coopnode.common.email_addresses import parse_email
-from coopnode.common.money import parse_quantity_input
+from coopnode.common.i18n import _
+from coopnode.common.money import format_milli, parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.pages.checkout_form import parse_address
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.customer_accounts import get_accounts
@@ -25,7 +27,9 @@ from coopnode.shop.orders.rpc_schemas import (
     GetOrder,
     HonorPrice,
     ListCustomers,
+    OrderView,
     PreviewOrder,
+    SubmitOrderAction,
     WriteOffOrder,
 )
 from coopnode.shop.orders.schemas import OrderItemInput, PostalAddress
@@ -90,6 +94,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order = await admin.execute(request, draft)
         return see_other(f"{PATH}/{order.id}", side="seller", done=_ORDER_CREATED)
 
+    async def separate_additions(request: web.Request, form: Form) -> web.StreamResponse:
+        """Withdraw a pending change, and show its additional goods in the form for a new order.
+
+        Only a customer's own site can sign their consent, so this is how staff take it by phone.
+        """
+        order = await admin.execute(request, GetOrder(request.match_info["order"], "seller"))
+        answer = {"amendment": form.get("amendment", "")}
+        await admin.execute(request, SubmitOrderAction(order.id, "reject_amendment", answer, side="seller"))
+        values = {**_to_addition_form(order), "idempotency_key": context.env.random_bytes(16).hex()}
+        return await new_page.render(request, values)
+
     async def load_customer(request: web.Request, form: Form) -> PageValues:
         """Show the form for correcting an order's customer details."""
         order = await admin.execute(request, GetOrder(request.match_info["order"], "seller"))
@@ -105,6 +120,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     new_page = AdminPage(admin, f"{PATH}/new", "admin/new_order.html", load_new_order)
     yield new_page.route(CreateOrder)
     yield new_page.form("", create_order, CreateOrder)
+    yield admin.form_route(
+        PATH + "/{order}/separate", separate_additions, SubmitOrderAction.for_seller("reject_amendment")
+    )
     yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
     page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
     yield operation_route(admin, PATH + "/{order}/honor", HonorPrice, PATH + "/{order}?side=seller", ORDER_UPDATED)
@@ -118,6 +136,25 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _list_rows(form: Form) -> list[int]:
     return list(takewhile(lambda row: f"sku{row}" in form, count()))
+
+
+def _to_addition_form(order: OrderView) -> Form:
+    """Return a new order's fields for the goods that a pending amendment adds, with the same customer and delivery."""
+    method = order.shipping_method
+    values = {
+        **to_form_values(order.customer),
+        "shipping_method": method.name if method and method.kind != "pickup" else "",
+        "delivery_date": order.delivery_date,
+        "note": _("Belongs with order {number}.", number=order.number),
+    }
+    lines = order.pending_amendment.lines if order.pending_amendment else ()
+    additions: dict[str, Quantity] = {}
+    for line in lines:
+        additions.setdefault(line.sku, line.quantity - line.previous_quantity)  # A deposit line repeats its SKU.
+    for row, (sku, quantity) in enumerate(additions.items()):
+        values[f"sku{row}"] = sku
+        values[f"quantity{row}"] = format_milli(int(quantity * 1_000))
+    return values
 
 
 def _parse_correction(form: Form) -> CorrectCustomer:
