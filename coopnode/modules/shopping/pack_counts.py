@@ -36,6 +36,11 @@ _MULTIPACK = re.compile(
 _MIXED_NUMBER = re.compile(r"(?<![^\s(])([1-9]) ([1-7])/([248])\b")
 """Matches "1 1/2", but not the gauge in "#8 1/2 lb"."""
 _POUNDS_AND_OUNCES = re.compile(r"(?<![\w.,/])(\d{1,3}) lbs? (1[0-5]|[1-9]) oz\b")
+_SIZE_WORD = r"(?:gal(?:lon)?|quart|pint|pound|lb|kilo|lit(?:er|re))"
+_SPELLED_SIZE = re.compile(rf"\b(?P<number>half|quarter|one) (?:a )?(?={_SIZE_WORD}\b)|(?:, |\()(?={_SIZE_WORD}\)?$)")
+"""Matches up to the unit in "Milk, half gallon" and "Cream, pint", but not in "Pound cake"."""
+_PERCENTAGE = re.compile(r"[\d.,]+ ?%")
+_SPELLED_NUMBERS = {"half": "1/2", "quarter": "1/4"}
 _TITLE_AMOUNT = re.compile(r"(?<![\w.,/])(\d+(?:[.,/]\d+)?) ?(fl oz|[^\W\d_]+)\b")
 _TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI", "QTI", "GLI", "OZA", "MTR", "FOT"})
 _PIECES = re.compile(
@@ -58,6 +63,8 @@ _ROUND_FRACTIONS = (1, 2, 4, 10, 8, 100)
 _DOZEN = "DZN"
 _PAIR = "PR"
 _SHEET = "XST"
+_MULTIPACK_WORDS = frozenset({"pack", "pk"})
+"""An "8 pack" is one pack of eight things."""
 _MIN_SUFFIX_CHARS = 3
 """Shorter words are not looked for inside compounds."""
 _BULK_SHEETS = 50
@@ -101,7 +108,7 @@ class RequiredAmount:
     piece_weight_g: int = 0
     """For converting pieces to weight. 0 if unknown."""
     line_text: str = field(default="", compare=False)
-    """For pieces, the line. If it is like "12 x" and a listing's code or whole title, it counts packs."""
+    """For pieces and packs, the line. If it is like "12 x" and a listing's code or whole title, it counts packs."""
     us_amount: int = field(default=0, compare=False)
     """For gallons, quarts and pints, the amount if they are US measures."""
     stated: LineQuantity | None = field(default=None, compare=False)
@@ -145,7 +152,7 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
         return RequiredAmount(1)
     parsed = _to_amount(line.quantity)
     if parsed is None or line.quantity.unit == _PAIR:  # Bottles or boxes: one pack each, unless a pack holds several.
-        return RequiredAmount(max(-(-line.quantity.milli // 1_000), 1), unit=line.quantity.unit)
+        return RequiredAmount(max(-(-line.quantity.milli // 1_000), 1), unit=line.quantity.unit, line_text=line.raw)
     measure, micro = parsed
     if measure is BaseUnit.PIECE:
         return RequiredAmount(
@@ -161,7 +168,7 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
 
     Return None if the units are incompatible, such as volume and weight.
     """
-    if required.us_amount and listing.get("unit") in units.US_UNITS.values():  # a gallon is then the seller's gallon
+    if required.us_amount and _has_us_measures(listing):  # a gallon is then the seller's gallon
         pack = _build_pack_option(listing, RequiredAmount(required.us_amount, required.measure))
         return pack and structs.replace(pack, size=ceil(Fraction(pack.size * required.amount, required.us_amount)))
     if required.measure in (None, BaseUnit.PIECE) and is_sold_by_measure(listing):
@@ -231,7 +238,7 @@ def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOp
 
 def has_pack_size(listing: ListingView, size: LineQuantity) -> bool:
     """Return whether a listing's pack has exactly the given size."""
-    is_us = listing.get("unit") in units.US_UNITS.values()
+    is_us = _has_us_measures(listing)
     expected = unit_prices.get_pack_amount(units.US_UNITS.get(size.unit, size.unit) if is_us else size.unit, size.milli)
     if expected is not None and expected[0] is BaseUnit.PIECE:
         pieces = expected[1] // _MICRO_PER_PIECE
@@ -243,13 +250,22 @@ def get_contents(listing: ListingView) -> BaseAmount | None:
     """Return what one pack holds, preferring a measure in the title to a count of pieces."""
     contents = unit_prices.get_listing_amount(listing)
     if contents is None or contents[0] is BaseUnit.PIECE:
-        return _parse_title_amount(listing["title"]) or contents
+        return _parse_title_amount(listing["title"], is_us=_has_us_measures(listing)) or contents
     return contents
 
 
 def get_measure(listing: ListingView) -> BaseUnit | None:
     """Return the unit in which a listing's contents are stated."""
     return contents[0] if (contents := get_contents(listing)) else None
+
+
+def _has_us_measures(listing: ListingView) -> bool:
+    """Return whether a listing's gallons, quarts and pints are the US ones, going by its unit or else its currency."""
+    unit = listing.get("unit")
+    if unit in units.US_UNITS or unit in units.IMPERIAL_UNITS:
+        return unit in units.IMPERIAL_UNITS
+    price = listing.get("price")
+    return price is not None and price["currency"] == "USD"
 
 
 def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
@@ -287,6 +303,8 @@ def _count_units(listing: ListingView, required: RequiredAmount) -> int | None:
         return listing["pack_milli"] // 1_000
     title = _normalize_title(listing["title"])
     for number, word in _COUNTED.findall(title):
+        if word in _MULTIPACK_WORDS and "packet" not in required.line_text.lower():  # Packets are what it holds.
+            continue
         named_unit = units.find_unit(word)
         if named_unit is not None and named_unit.unit.code == required.unit and int(number):
             return int(number) * named_unit.multiplier
@@ -367,9 +385,11 @@ def _count_dozens(title: str) -> int:
 
 
 @lru_cache(maxsize=4_096)
-def _parse_title_amount(title: str) -> BaseAmount | None:
+def _parse_title_amount(title: str, *, is_us: bool) -> BaseAmount | None:
     """Return the total weight or volume in a title ("2,5 kg", "6 x 0.5 l"), or else its only length in meters."""
     plain = _normalize_title(title)
+    if not any(char.isdigit() for char in _PERCENTAGE.sub("", plain)):  # With digits, "pint" may count or convert them.
+        plain = _SPELLED_SIZE.sub(lambda size: f" {_SPELLED_NUMBERS.get(size['number'], '1')} ", plain)
     count = 1
     if (multipack := _MULTIPACK.search(plain)) and int(multipack[1]):
         count = int(multipack[1])
@@ -377,6 +397,7 @@ def _parse_title_amount(title: str) -> BaseAmount | None:
     # Four decimals, because three could be read as thousands.
     plain = _MIXED_NUMBER.sub(lambda parts: f"{int(parts[1]) + int(parts[2]) / int(parts[3]):.4f}", plain)
     plain = _POUNDS_AND_OUNCES.sub(lambda parts: f"{16 * int(parts[1]) + int(parts[2])} oz", plain)
+    local_units = units.US_UNITS if is_us else {}
     amounts = [
         amount
         for number, word in _TITLE_AMOUNT.findall(plain)
@@ -384,7 +405,8 @@ def _parse_title_amount(title: str) -> BaseAmount | None:
         and named_unit.unit.code in _TITLE_UNITS
         and named_unit.multiplier == 1
         and (numeral := parse_numeral(number)) is not None
-        and (amount := named_unit.unit.to_base_amount(round(1_000 * numeral[named_unit.unit.micro >= 1_000_000])))
+        and (unit := UNITS_BY_CODE[local_units.get(named_unit.unit.code, named_unit.unit.code)])
+        and (amount := unit.to_base_amount(round(1_000 * numeral[named_unit.unit.micro >= 1_000_000])))
     ]
     contents = [amount for amount in amounts if amount[0] is not BaseUnit.METER]
     if contents:
