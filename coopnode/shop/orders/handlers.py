@@ -358,7 +358,7 @@ def _get_updated_ms(
     if side is not OrderSide.SELLER:
         return updated_ms
     if previous is None or previous.notified_count + previous.own_event_count != len(order.history):
-        return max(updated_ms, mailbox.context.env.now_ms())
+        return max(updated_ms, integration_events.get_next_update_ms(mailbox.tx, mailbox.context))
     return max(updated_ms, previous.updated_at_ms)
 
 

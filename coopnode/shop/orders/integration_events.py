@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -59,11 +60,22 @@ def publish_sale_events(
             index_documents(tx, thread_id, order)
 
 
+def get_next_update_ms(tx: Transaction, context: NodeContext) -> int:
+    """Return the update time for a sale that changes now.
+
+    Other systems poll from the latest time that they have seen, so it keeps rising when the clock is set back.
+    A time more than a day ahead is ignored, or one wrong date would stay on all later sales.
+    """
+    now_ms = context.env.now_ms()
+    last_ms = tx.table(OrderTable).get_last_sale_update_ms(now_ms + DAY_MS)
+    return last_ms + 1 if last_ms > now_ms else now_ms
+
+
 def announce_copied_sale(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Have webhooks and polling deliver a sale from another copy of the shop, which may never have done so."""
     publish_sale_events(tx, context, thread_id, order, None)
     if row := tx.table(OrderTable).get(thread_id, OrderSide.SELLER):
-        tx.table(OrderTable).save(replace(row, updated_at_ms=context.env.now_ms()))
+        tx.table(OrderTable).save(replace(row, updated_at_ms=get_next_update_ms(tx, context)))
 
 
 def index_documents(tx: Transaction, thread_id: bytes, order: OrderState) -> None:

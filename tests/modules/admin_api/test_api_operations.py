@@ -224,6 +224,19 @@ async def test_paging_misses_no_order_that_changes_meanwhile(market: OrderEnviro
     assert stale.json()["type"] == "urn:coopnode:problem:version_conflict"
 
 
+@pytest.mark.parametrize("minutes", [1, 60])
+async def test_polling_misses_no_change_after_the_clock_is_set_back(market: OrderEnvironment, minutes: int) -> None:
+    orders = sorted(market.buy() for _ in range(3))
+    async with serve_shop(market) as shop:
+        market.net.clock.tick(2 * minutes)
+        seen = await shop.json(f"POST /orders/{orders[2]}/accept", {})
+        market.net.clock.tick(-minutes)
+        await shop.json(f"POST /orders/{orders[1]}/accept", {})
+        await shop.json(f"POST /orders/{orders[0]}/reject", {"reason": "Closed"})
+        changed = await read_all_pages(shop, "orders", f"status=all&limit=1&updated_since_ms={seen['updated_at_ms']}")
+    assert [order["id"] for order in changed] == orders[::-1]
+
+
 async def test_order_goes_from_acceptance_to_refund_and_credit_note(market: OrderEnvironment) -> None:
     order = market.buy()
     unwanted = market.buy()

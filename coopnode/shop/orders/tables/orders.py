@@ -497,6 +497,11 @@ class OrderTable(FeatureTable):
         )
         return self._list(bytes, sql, tuple(skus)) if skus else []
 
+    def get_last_sale_update_ms(self, until_ms: int) -> int:
+        """Return the latest update time of any sale up to a time, or 0."""
+        sql = "SELECT coalesce(max(updated_at_ms), 0) FROM orders WHERE side = 'seller' AND updated_at_ms <= ?"
+        return self._get_int(sql, (until_ms,))
+
     def list_sales_updated_since(self, since_ms: int) -> list[bytes]:
         """Return the IDs of the sales that have changed since a time."""
         sql = "SELECT thread FROM orders WHERE side = 'seller' AND updated_at_ms >= ?"
