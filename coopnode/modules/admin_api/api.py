@@ -44,7 +44,7 @@ from coopnode.shop.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.shop.products.admin.images import ImageUploader
 from coopnode.shop.webhooks import idempotency
 from coopnode.shop.webhooks.schemas import AdminOrder
-from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable, IdempotencyRecord
+from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable
 
 LAST_USED_INTERVAL_MS = 60_000
 
@@ -162,9 +162,7 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
     if fingerprint:
         # A copy of an order would outlive the customer's erasure.
         stored = result.id.encode() if isinstance(result, AdminOrder) else body
-        tx.table(ApiTokenTable).save_request(
-            IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored)
-        )
+        idempotency.save_key(tx, fingerprint, now_ms, stored)
     for event in call.actor.events:
         audit.record_event(tx, now_ms, event)
     return web.Response(body=body, content_type=JSON)

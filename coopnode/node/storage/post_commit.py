@@ -41,7 +41,7 @@ class PostCommit(Struct):
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
     needs_backup: bool = False
-    """Whether an order or an invoice is new, so that nobody should hear of it before it is off this machine."""
+    """Whether an order, invoice or idempotency key is new, so that nobody should hear of it before it is backed up."""
     recovery_requests: list[tuple[bytes, int]] = msgspec.field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 

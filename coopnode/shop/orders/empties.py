@@ -37,7 +37,6 @@ from coopnode.shop.orders.tables.orders import STAFF_CONTACT, OrderTable
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.webhooks import idempotency
-from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable, IdempotencyRecord
 
 MAX_SALES = 50
 """Per request. Each may get a credit note, and the shop takes no orders while those are rendered."""
@@ -74,8 +73,7 @@ def receive_empties(tx: Transaction, context: NodeContext, request: ReceiveEmpti
         refund=PriceSchema.from_minor(sum(row.refund_minor for row in returns), shares[0].currency),
         refund_by=request.refund_by,
     )
-    record = IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, json.encode(receipt))
-    tx.table(ApiTokenTable).save_request(record)
+    idempotency.save_key(tx, fingerprint, now_ms, json.encode(receipt))
     return receipt
 
 

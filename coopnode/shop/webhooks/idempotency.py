@@ -52,8 +52,15 @@ def find_previous(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int)
 def claim_key(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int) -> None:
     """Tie a key to its request, without a response. Raises NodeError if it belongs to a different one."""
     if find_previous(tx, fingerprint, now_ms) is None:
-        record = IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, None)
-        tx.table(ApiTokenTable).save_request(record)
+        save_key(tx, fingerprint, now_ms, None)
+
+
+def save_key(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int, response: bytes | None) -> None:
+    """Record that a request has taken effect."""
+    record = IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, response)
+    tx.table(ApiTokenTable).save_request(record)
+    # After a lost disk, other members bring back the change but not its key, so a retry would repeat it.
+    tx.post_commit.needs_backup = True
 
 
 def purge_expired(tx: Transaction, now_ms: int) -> None:
