@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import get_args
 
 import msgspec
 from aiohttp import web
@@ -43,7 +44,13 @@ from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.shop.orders.operations import check_version, load_order
-from coopnode.shop.orders.schemas import EVENT_DATA_EXAMPLES, BuyerOrderSchema, InvoiceFileRequest, OrderEventRequest
+from coopnode.shop.orders.schemas import (
+    EVENT_DATA_EXAMPLES,
+    BuyerAction,
+    BuyerOrderSchema,
+    InvoiceFileRequest,
+    OrderEventRequest,
+)
 from coopnode.shop.orders.views import build_optional_price, build_taxes
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
@@ -141,7 +148,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             views = cart_checkout.build_checkout_views(
                 tx, node.context, node.open_catalog(tx), access_token, guests_only=True
             )
-            return [_include_selected_shipping(tx, view) for view in views]
+            return [_limit_to_api_actions(_include_selected_shipping(tx, view)) for view in views]
 
         views = await node.read(build)
         # Keep only the fields in the API schema; the web pages use more.
@@ -192,6 +199,11 @@ def _submit_event_once(
     if fingerprint and len(load_order(tx, thread_id).history) > len(order.history):
         idempotency.claim_key(tx, fingerprint, now_ms)
     return True
+
+
+def _limit_to_api_actions(view: CheckoutOrderView) -> CheckoutOrderView:
+    actions = [action for action in view.allowed_actions if action in get_args(BuyerAction)]
+    return msgspec.structs.replace(view, allowed_actions=actions)
 
 
 def _include_selected_shipping(tx: Transaction, view: CheckoutOrderView) -> CheckoutOrderView:

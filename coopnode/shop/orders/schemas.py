@@ -291,23 +291,26 @@ _EventData = Annotated[
 ]
 
 
+BuyerAction = Literal[
+    "place_order",
+    "cancel",
+    "accept_amendment",
+    "reject_amendment",
+    "receive",
+    "request_return",
+    "withdraw",
+    "dispute",
+    "close_dispute",
+    "report_payment",
+    "request_payment_link",
+    "comment",
+]
+
+
 class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
     """An order event submitted by the buyer."""
 
     order: OrderId
-    action: Literal[
-        "place_order",
-        "cancel",
-        "accept_amendment",
-        "reject_amendment",
-        "receive",
-        "request_return",
-        "withdraw",
-        "dispute",
-        "close_dispute",
-        "report_payment",
-        "request_payment_link",
-        "comment",
-    ]
+    action: BuyerAction
     data: _EventData = field(default_factory=dict)
     expected_version: Annotated[Count | None, describe_field("Fail unless the order has this `version`.")] = None

@@ -63,6 +63,13 @@ async def test_cart_estimate(shop: RunningNode) -> None:
     ]
 
 
+async def test_quote_offers_only_actions_that_the_api_takes(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    (order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2)))["orders"]
+    assert "place_order" in order["allowed_actions"]
+    assert "request_quote" not in order["allowed_actions"]
+
+
 async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     members = await member_ids(shop)
     body = checkout_body(members[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"}) | {
