@@ -50,7 +50,7 @@ PROBLEM_DESCRIPTIONS = {
     414: "The URL is too long.",
     415: "The request's media type is not supported.",
     422: "The Idempotency-Key was used for a different request.",
-    429: "Rate limit exceeded; see the Retry-After header.",
+    429: "Rate limit exceeded; see the Retry-After header, if any.",
     500: "Internal server error.",
     503: "The resource is temporarily unavailable.",
 }
