@@ -14,6 +14,8 @@ from tests.system.model import BOX_SKU, PRICE_MINOR, CollectingModel, JointCart
 
 IBAN = "DE89370400440532013000"
 REMITTANCE_MINOR = 300
+LICENSE_LIMIT = "200"
+"""Unpaid orders may use only half of it, which must cover two carts of the largest size."""
 
 
 def sell_together(coop: Coop) -> None:
@@ -59,7 +61,7 @@ def _grant_license(coop: Coop, model: CollectingModel) -> None:
     collector = coop.members[model.collector]
     seller = coop.members[model.seller]
     collector.call("payment.add", method={"kind": "transfer", "iban": IBAN})
-    seller.call("joint_payment.license", member=collector.name, limit="100")
+    seller.call("joint_payment.license", member=collector.name, limit=LICENSE_LIMIT)
     coop.clock.retry(partial(collector.call, "joint_payment.accept", member=seller.name))
     cart = {"items": [{"member": member.member_id, "sku": BOX_SKU, "quantity": 1} for member in (collector, seller)]}
     coop.clock.wait_for(lambda: collector.http("/api/v1/cart/estimate", cart)["joint_payment"], "a joint payment")
