@@ -181,6 +181,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Erase a guest's personal data."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token = request.match_info["access_token"]
+        if (redirect := await check_access(request, access_token)) is not None:  # A refusal shows the orders.
+            return redirect
         try:
             await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token))
         except InvalidInputError as error:

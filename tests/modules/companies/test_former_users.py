@@ -35,6 +35,7 @@ async def test_order_links_and_emails_end(shop: RunningNode) -> None:
     sales = (await shop.node.execute(ListOrders())).orders
     for page in (path, f"{path}/pay", f"/api/v1/orders/{form['access_token']}", f"{PATH}/orders/1/invoices.zip"):
         assert (await rita.get(page)).status in (403, 404)
+    assert (await rita.post(f"{path}/erase", {})).status == 404
     for sale in sales:
         for page in ("file", "confirmation", "withdraw"):
             assert (await rita.get(f"{path}/{sale.id}/{page}")).status == 404
