@@ -26,7 +26,7 @@ from coopnode.modules.goal_rooms.steps import VOID_STATUSES, is_taken
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.vault import derive_secret
+from coopnode.node.state.vault import derive_past_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.goal_rooms.changes import OFFER
@@ -191,7 +191,7 @@ def prepare_acceptance(actor: RoomActor, form: ActionInput, *, is_confirmed: boo
     repeatable = find_checkout(tx, context, room.room_id, item)
     if repeatable.order is not None:
         return None
-    if repeatable.thread_subject in (business_orders.list_unapproved_orders.run_until_result(tx) or {}):
+    if _awaits_approval(tx, repeatable):
         raise InvalidInputError("The order for this offer already awaits approval. See your company's orders.")
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
@@ -298,15 +298,24 @@ def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: R
 def list_checkouts(
     tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem
 ) -> list[checkout.RepeatableCheckout]:
-    """Return the checkouts of an offer's rejected and canceled orders, followed by the one of `find_checkout`."""
+    """Return the checkouts that may have been used for an offer, followed by the one of `find_checkout`."""
     checkouts = []
-    for attempt in count():
-        key = derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
-        repeatable = checkout.find_repeatable_checkout(tx, context, get_party_member_id(item.author), key)
-        checkouts.append(repeatable)
-        if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
+    seller = get_party_member_id(item.author)
+    for seed in reversed(context.keys.vault_seeds):  # The offer may have been accepted before a key recovery.
+        for attempt in count():
+            key = derive_past_secret(seed, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
+            repeatable = checkout.find_repeatable_checkout(tx, context, seller, key)
+            checkouts.append(repeatable)
+            if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
+                break
+        is_newest = seed == context.keys.vault_seeds[0]
+        if is_newest or repeatable.order is not None or _awaits_approval(tx, repeatable):
             break
     return checkouts
+
+
+def _awaits_approval(tx: Transaction, repeatable: checkout.RepeatableCheckout) -> bool:
+    return repeatable.thread_subject in (business_orders.list_unapproved_orders.run_until_result(tx) or {})
 
 
 def replace_order_links(tx: Transaction, context: NodeContext, room: GoalRoom) -> None:

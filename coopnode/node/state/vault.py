@@ -74,4 +74,12 @@ def _derive_vault_key(seed: bytes) -> bytes:
 
 def derive_secret(member_keys: MemberKeys, label: str) -> str:
     """Derive a reproducible secret of 64 hex digits from the keys, so that it need not be stored."""
-    return hmac.digest(_derive_vault_key(member_keys.vault_seeds[0]), label.encode(), "sha256").hex()
+    return derive_past_secret(member_keys.vault_seeds[0], label)
+
+
+def derive_past_secret(vault_seed: bytes, label: str) -> str:
+    """Return what `derive_secret` gave while *vault_seed* was the newest.
+
+    Use it to find what was filed under that secret, never to grant access: a thief may have the seed.
+    """
+    return hmac.digest(_derive_vault_key(vault_seed), label.encode(), "sha256").hex()

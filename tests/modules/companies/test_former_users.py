@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 
 from coopnode.modules.companies import removal
 from coopnode.modules.goal_rooms.rpc_schemas import ListRooms, PerformRoomAction
@@ -85,6 +86,26 @@ async def test_room_in_which_they_ordered_passes_to_an_administrator(
     new_path = find_path(emails[0], "/room/")
     assert new_path in (await ada.page(PATH)).attribute_values("a", "href")
     assert "/room/" not in str((await rita.page("/account")).attribute_values("a", "href"))
+
+
+@pytest.mark.parametrize("decision", ["", "ordered"])
+async def test_room_keeps_its_order_after_a_key_recovery(shop: RunningNode, decision: str) -> None:
+    ada, rita = await set_up_company(shop)
+    path, form = await open_offer(rita)
+    await rita.post(path, form | PURCHASE)
+    if decision:
+        await ada.submit(f"{PATH}/orders/1", decision=decision)
+
+    async def list_order_links() -> list[str]:
+        links = (await rita.page(path)).attribute_values("a", "href")
+        return [link for link in links if link.startswith(("/order/", f"{PATH}/orders/"))]
+
+    links = await list_order_links()
+    context = shop.node.context
+    context.keys = structs.replace(context.keys, vault_seeds=(b"r" * 32, *context.keys.vault_seeds))
+    assert await list_order_links() == links != []
+    await ada.submit(f"{PATH}/users/remove", user=RITA)
+    assert (await rita.get(path)).status == 404
 
 
 async def test_seat_in_a_colleagues_room_ends(shop: RunningNode) -> None:
