@@ -32,7 +32,7 @@ from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT, SignedStatement
 from coopnode.protocol.limits import MAX_STATEMENT_BYTES
-from coopnode.protocol.p2p.items import GossipItem
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
 
 NEVER_MS = 2**62
 MAX_EXHIBIT_BYTES = MAX_STATEMENT_BYTES - 512
@@ -209,8 +209,14 @@ class BallotCounter:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
-        previous_lists = len(ballot_box.list_statements), ballot_box.tellers
+        previous_lists = ballot_box.list_statements, ballot_box.tellers
         ballot_box.tellers = validation.state.tellers
+        # A key change deletes its teller's list. Keeping it here would have us name a list that others cannot get.
+        ballot_box.list_statements = [
+            statement
+            for statement in ballot_box.list_statements
+            if validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot) is not None
+        ]
         if ballot_box.members is not validation.state.members or ballot_box.poll is not poll:
             ballot_box.members = validation.state.members
             ballot_box.poll = poll
@@ -229,7 +235,7 @@ class BallotCounter:
                 ballot_box.recent_listers.add(statement.member_id)
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(validation, poll, ballot_box, statement)
-        if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:
+        if (ballot_box.list_statements, ballot_box.tellers) != previous_lists:
             ballot_box.count_actions.clear()  # A list's hash does not cover its teller's attendance.
             ballot_box.lists = ballot_timeliness.assemble_ballot_lists(
                 ballot_box.list_statements, validation.state.tellers

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import ballot_timeliness
 from coopnode.protocol.governance.statements import BALLOT_LIST
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import FakeClock, InMemoryCoop, set_initial_policy, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     cast_ballots,
@@ -121,4 +123,27 @@ def test_list_that_a_fast_clock_has_published_early_is_replaced(net: InMemoryCoo
     net.start("cora")
     sync_all(net)
     advance_time(net, 12)
+    assert get_vote_counts(net, poll) == (1, 1, 0)
+
+
+def test_list_that_a_key_change_has_voided_is_published_again(net: InMemoryCoop) -> None:
+    net.create_coop(*THREE)
+    poll = open_poll(net)
+    cast_ballots(net, poll, anna="yes", bert="no")
+    net.stop("cora")
+    net.start("cora", FakeClock(net.clock.now_us + 3_600 * 10**6))
+    sync_all(net)
+    advance_time(net, 0)
+    assert get_sent_statements(net, BALLOT_LIST)
+    net.stop("cora")
+    net.start("cora")
+    sync_all(net)
+    advance_time(net, 0)
+    net.run_operation("cora", rpc(RotateKey))
+    advance_time(net, 0)
+    net.stop("anna")  # She forgets the list, while the others still have it in memory.
+    net.start("anna")
+    sync_all(net)
+    advance_time(net, 12)
+    assert get_poll(net, poll)["is_final"]
     assert get_vote_counts(net, poll) == (1, 1, 0)
