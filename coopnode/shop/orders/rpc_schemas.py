@@ -430,14 +430,16 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """For this order only: an amount including tax, or a percentage such as 10%."""
     purchase_order_number: str = ""
     """The customer's order or job number, for the invoice."""
+    is_backorder: bool = False
+    """What the stock lacks is owed, and the next goods receipt covers it first."""
 
     def list_permissions(self) -> list[Permission]:
-        """A discount, the payment, the handover and a stock correction need their own permissions."""
+        """A discount, the payment, the handover and exceeding the stock need their own permissions."""
         further = {
             Permission.CUSTOMER_PRICES_WRITE: bool(self.discount),
             Permission.PAYMENTS_CONFIRM: self.is_paid,
             Permission.SHIPMENTS_WRITE: self.is_handed_over,
-            Permission.STOCK_WRITE: self.correct_stock,
+            Permission.STOCK_WRITE: self.correct_stock or self.is_backorder,
         }
         return [self.permission, *(permission for permission, is_needed in further.items() if is_needed)]
 

@@ -19,6 +19,7 @@ from coopnode.common.inputs import format_period, parse_last_day_ms, parse_perio
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import (
     AddListing,
+    ChangeStock,
     DuplicateProduct,
     GetInventoryItem,
     GetProductVariants,
@@ -359,6 +360,32 @@ def test_staff_can_sell_goods_that_the_stock_lacks(env: OrderEnvironment) -> Non
     for quantity, left in ((10, "40"), (41, "0"), (2, "0")):
         assert enter(env, quantity, correct_stock=True)["number"]
         assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
+
+
+def receive_flour(env: OrderEnvironment, quantity: int) -> str:
+    """Book a goods receipt, and return the quantity for sale."""
+    run(env, ChangeStock, changes=[{"sku": "flour", "delta_milli": quantity * 1_000, "reason": "receipt"}])
+    return str(run(env, GetInventoryItem, sku="flour")["quantity"])
+
+
+@pytest.mark.parametrize(("quantities", "left"), [([10], "50"), ([53], "7"), ([53, 4], "3"), ([50, 20], "0")])
+def test_goods_receipt_covers_back_orders_first(env: OrderEnvironment, quantities: list[int], left: str) -> None:
+    for quantity in quantities:
+        assert enter(env, quantity, is_backorder=True)["number"]
+    assert receive_flour(env, 10) == left
+
+
+def test_canceled_back_order_restocks_only_what_was_there(env: OrderEnvironment) -> None:
+    order = enter(env, 53, is_backorder=True)
+    run(env, SubmitOrderAction, order=order["id"], action="cancel")
+    assert receive_flour(env, 10) == "60"
+
+
+@pytest.mark.parametrize("field", ["correct_stock", "is_handed_over"])
+def test_back_order_excludes_goods_that_are_here(env: OrderEnvironment, field: str) -> None:
+    with pytest.raises(InvalidInputError, match="cannot already be here"):
+        enter(env, 53, is_backorder=True, **{field: True})
+    assert receive_flour(env, 10) == "60"
 
 
 def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) -> None:
