@@ -122,6 +122,21 @@ def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: Tr
     assert [item["amount"]["minor"] for item in statement["sections"][0]["items"]] == [-1_000, 1_000]
 
 
+def test_tax_payment_stays_covered_when_later_input_tax_exceeds_it(year: TradingYear) -> None:
+    def list_flagged() -> list[int]:
+        (totals,) = year.run("cara", GetTreasuryReport, period="2028")["currencies"]
+        return [entry["amount"]["minor"] for entry in totals["excess_entries"]]
+
+    set_time(year.env, "2028-01-10T09:00Z")
+    year.record("contribution", "119", tax_amount="19", name="Bank")
+    year.record("expense", "19", tax_amount="19", name="Tax office")
+    set_time(year.env, "2028-02-10T09:00Z")
+    year.record("expense", "238", tax_amount="38", name="Printer", allow_excess=True)
+    assert list_flagged() == [23_800]
+    year.record("expense", "1", tax_amount="1", name="Tax office", allow_excess=True)
+    assert sorted(list_flagged()) == [100, 23_800]
+
+
 def test_members_open_year_follows_the_coops_closing(year: TradingYear) -> None:
     sell_for_cash(year.env, items=PANS)
     publish_all_accounts(year.env.post)

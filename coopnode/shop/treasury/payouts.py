@@ -57,7 +57,7 @@ class PayoutCheck:
         for entry in self._entries:
             paid[claim := _get_claim(entry)] += entry.amount_minor
             is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
-            if entry.kind not in journal.INCOME_KINDS and is_relevant:
+            if entry.kind not in journal.INCOME_KINDS and is_relevant and not self._was_tax_due(entry):
                 excess_minor = paid[claim] - self._get_due_minor(claim)
                 if excess_minor > 0 and excess_minor > self._get_deferred_minor(claim):
                     yield entry
@@ -74,6 +74,14 @@ class PayoutCheck:
             others = [other for other in self._paid if other[:3] == claim[:3] and other != claim]
             remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
         return max(0, remaining_minor)
+
+    def _was_tax_due(self, entry: journal.JournalEntry) -> bool:
+        """Return whether an entry paid tax that was owed on its day. Later input tax does not make it excessive."""
+        if entry.kind is not journal.JournalEntryKind.EXPENSE or not entry.is_tax_payment:
+            return False
+        day = self.books.get_payment(entry.entry_id).day
+        booked = (row for row in self.books.recorded if row.currency == entry.currency and row.day <= day)
+        return sum_postings(booked, *TAX_ACCOUNTS) <= 0
 
     def _get_deferred_minor(self, claim: _Claim) -> int:
         """Return the debts that do not lower a payout, because they are not due yet. Reads all earlier months."""
