@@ -182,6 +182,8 @@ def _print_transaction(transaction: schemas.BankTransactionView) -> None:
         output.print_line(f"  Ignored: {transaction.unallocated.text}")
     if transaction.explanation:
         output.print_line(f"  {transaction.explanation}")
+    if transaction.allocations and transaction.status is schemas.TransactionStatus.REVIEW:
+        output.print_line(f"  Left to assign: {transaction.unallocated.text}")
     if transaction.restore_warning:
         output.print_line(f"  {transaction.restore_warning} To confirm, add --not-assigned-before.")
     if transaction.offsets:

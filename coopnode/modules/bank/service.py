@@ -447,7 +447,7 @@ def _split_collective_payment(
 ) -> dict[bytes, int] | ReviewReason:
     """Spread a payment over a collective invoice's orders, oldest first. An overpayment is left to a person."""
     if row.amount_minor > sum(owed.values()):
-        return ReviewReason.SEVERAL_ORDERS
+        return ReviewReason.OTHER_AMOUNT
     is_partial = row.amount_minor < sum(owed.values())
     if is_partial and any(not payment.payment_id for order in orders.values() for payment in order.payments):
         return ReviewReason.RECORDED_BY_HAND

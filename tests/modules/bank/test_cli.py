@@ -47,6 +47,7 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     )
     assert "1.00 EUR due): same amount" in anna.invoke("bank", "list").stdout
     transaction = anna.run_json("bank", "list")["transactions"][0]["id"]
+    assert "Left to assign: 0.60 EUR" in anna.invoke("bank", "assign", transaction, second, "--amount", "0.40").stdout
     assert "The order is paid" in anna.invoke("bank", "assign", transaction, second).stdout
     assert anna.run_json("bank", "reopen", transaction)["status"] == "review"
     assert "no customer 'Cedar'" in anna.run_failing("bank", "credit", transaction, "Cedar")

@@ -12,7 +12,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCus
 from coopnode.modules.trade_accounts.views import count_tasks
 from coopnode.shop.invoices import archive
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from tests.modules.bank.statements import import_files
+from tests.modules.bank.statements import import_files, list_transactions
 from tests.modules.trade_accounts.trade_environment import (
     export_accounting,
     get_balances,
@@ -80,6 +80,7 @@ def test_bank_import_spreads_payments_over_the_orders_after_a_credit_note(env: O
     ):
         import_files(env, bank_files.camt(bank_files.camt_entry(amount_minor, reference)))
         assert [env.view_order("bert", order)["payment"]["status"] for order in orders] == statuses
+    assert [row["review_reason"] for row in list_transactions(env)] == ["other_amount"]
     assert get_balances(env)["balance"] == 0
 
 
