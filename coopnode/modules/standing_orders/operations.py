@@ -27,7 +27,7 @@ from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers import saved_details
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
@@ -338,7 +338,7 @@ def _build_draft(seller: bytes, order: OrderState, pending: PriceLimitRow | None
             placement["total_minor"], order.currency, order.shipping_method["name"], placement.get("collector")
         )
         payment_method = (order.payment_method or {}).get("name", "")
-    elif pending is not None and "rfq" not in request:
+    elif pending is not None and "rfq" not in request and order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED):
         items = request["items"]
         payment_method = pending.payment_method
         limit = PriceLimit(

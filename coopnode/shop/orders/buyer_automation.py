@@ -243,7 +243,7 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
     if authorization is None:
         return
     if order.number or order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
-        mailbox.tx.table(OrderTable).delete_price_limit(thread_id)
+        _end_authorization(mailbox.tx, order, authorization)
     if (method_index := find_authorized_method(order, authorization)) is None:
         _report_stalled_order(mailbox, order, authorization)
         return
@@ -253,6 +253,16 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
         place_order(mailbox, thread_id, order, method_index)
     else:
         _report_stalled_order(mailbox, order, authorization)
+
+
+def _end_authorization(tx: Transaction, order: OrderState, authorization: PriceLimitRow) -> None:
+    """Delete a price limit. Keep the email address of a guest whose order ended unplaced, to tell them so."""
+    thread_id = authorization.thread_id
+    tx.table(OrderTable).delete_price_limit(thread_id)
+    contact = select_fields(json.loads(authorization.private), "email")
+    if contact and order.placement is None and messages.get_party_seat(order.buyer) == GUEST_SEAT:
+        # No message holds the address yet. It is erased with the rest of the checkout.
+        save_authorization(tx, thread_id, authorization.cart_id, contact, PriceLimit(-1, ""))
 
 
 def _report_stalled_order(mailbox: MessageBox, order: OrderState, authorization: PriceLimitRow) -> None:

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
+import json
+
+import pytest
+
+from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import DAY_MS
+from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData, SetGuestLimits
 from coopnode.shop.legal.rpc_schemas import SetLegalText
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
 from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
-from tests.shop.orders.guest_orders import CORNER, MILL, seller_action
+from tests.shop.orders.guest_orders import CORNER, MILL, run_retention, seller_action
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.email_text import get_text
 from tests.support.guest_browser import member_ids
@@ -107,6 +113,43 @@ async def test_order_accepted_after_the_first_email_is_confirmed(coop: LocalCoop
     assert first["Subject"] == "Your order at The Mill"
     await seller_action(shop, "accept")
     assert [email["Subject"] for email in await take_emails(shop)] == ["Order confirmation from The Mill"]
+
+
+@pytest.mark.parametrize("ending", ["erasure", "retention"])
+async def test_guest_is_told_of_an_order_declined_before_it_was_placed(
+    coop: LocalCoop, shop: RunningNode, ending: str
+) -> None:
+    order = {"member": (await member_ids(shop))[MILL], "items": [{"sku": "visit evil.example", "quantity": 1}]}
+    body = {"orders": [order], "customer": {"name": "Gil Guest", "email": GIL}}
+    assert (await shop.request("POST", "/api/v1/checkout", json=body)).status < 300
+    coop.clock.ahead_ms += 30_000
+    (email,) = await take_emails(shop)
+    assert email["To"] == GIL
+    assert "declined" in get_text(email)
+    assert "evil.example" not in email.as_string()
+
+    def list_kept_details(tx: Transaction) -> list[object]:
+        return [json.loads(row[0]) for row in tx.connection.execute("SELECT private FROM price_limits")]
+
+    assert await shop.node.read(list_kept_details) == [{"email": GIL}]
+    if ending == "erasure":
+        await shop.node.execute(EraseGuestData(GIL))
+    else:
+        coop.clock.ahead_ms += 31 * DAY_MS
+        await run_retention(shop)
+    assert await shop.node.read(list_kept_details) == []
+
+
+async def test_guest_who_cancels_at_an_offline_seller_gets_a_receipt(coop: LocalCoop, shop: RunningNode) -> None:
+    guest = BuyerBrowser(shop)
+    await guest.add_to_cart(((await member_ids(shop))[CORNER], "tin", 6))
+    path = (await guest.check_out(email=GIL)).headers["Location"].partition("?")[0]
+    coop.clock.ahead_ms += 30_000
+    await take_emails(shop)
+    fields = {row.get("name"): row.get("value") for tag, row in (await guest.page(path)).tags if tag == "input"}
+    await guest.post(path, {"order": str(fields["order"]), "action": "cancel"})
+    (email,) = await take_emails(shop)
+    assert "cancel" in email["Subject"]
 
 
 async def test_buyer_sees_a_shortage_and_how_the_money_comes_back(shop: RunningNode) -> None:
