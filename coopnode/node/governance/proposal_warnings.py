@@ -91,7 +91,7 @@ def iter_office_warnings(effect: Effect, state: CoopState, now_ms: int, get_name
         is_only_candidate = list_candidates(effect) == [member_id]
         if until_ms > now_ms and not is_only_candidate:
             yield _(
-                "{name} keeps this office until {time}, whoever is elected: to replace them sooner, ask them to "
+                "{name} keeps this office until {time}, also after the election: to replace them sooner, ask them to "
                 "resign or propose a recall.",
                 name=get_name(member_id),
                 time=format_datetime(until_ms),
