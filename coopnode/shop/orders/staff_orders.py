@@ -22,7 +22,7 @@ from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
-from coopnode.node.state.stock_ledger import load_deficit, load_quantity
+from coopnode.node.state.stock_ledger import load_deficit, load_quantity, record_deficits
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
@@ -134,7 +134,7 @@ def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) 
 def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout.RepeatableCheckout) -> bytes:
     """Quote, place, accept and discount an order, and return its ID."""
     tx = mailbox.tx
-    raised = _raise_stock(tx, mailbox.context, request)
+    deficits = _raise_stock(tx, mailbox.context, request)
     thread_id = _request_quote(tx, mailbox.context, request, repeatable)
     # Kept even without an email address, for the link to the order if one is added later.
     access_token = repeatable.access_token
@@ -147,10 +147,8 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
         raise _build_credit_error()
     if not order.number:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
-    if request.is_backorder and raised:
-        # Taking the goods out again leaves a deficit, which the next receipt covers first.
-        changes = [StockChange(sku, delta_milli=-milli) for sku, milli in raised.items()]
-        queue_changes(tx, mailbox.context, ChangeStock(changes, stop_at_zero=True))
+    if deficits:
+        record_deficits(tx, mailbox.context, deficits)
         mailbox.context.publish(tx)
     try:
         discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
@@ -190,27 +188,28 @@ def _request_quote(
 
 
 def _raise_stock(tx: Transaction, context: NodeContext, request: CreateOrder) -> dict[str, int]:
-    """If the request allows it, add to the stock what the order needs beyond it. Return that by SKU, in thousandths.
+    """If the request allows it, add to the stock what the order needs beyond it. Accepting the order publishes that.
 
-    Accepting the order publishes the change.
+    Return the part that is not really there, by SKU and in thousandths. It includes earlier back orders.
     """
     if request.is_backorder and (request.correct_stock or request.is_handed_over):
         raise InvalidInputError("Goods on back order cannot already be here. Select only one of the two.")
     if not request.correct_stock and not request.is_backorder:
         return {}
     raised = {}
+    deficits = {}
     quantities = sum_by_sku((item.sku, decode_decimal(validate_item_quantity(item.quantity))) for item in request.items)
     for sku, quantity in quantities.items():
         stock_milli = load_quantity(tx, context, sku)
         if stock_milli is None:
             continue
-        missing_milli = int(quantity * 1_000) - stock_milli
-        if request.is_backorder:
-            missing_milli += load_deficit(tx, sku, stock_milli)
+        deficit_milli = load_deficit(tx, sku, stock_milli)
+        missing_milli = int(quantity * 1_000) - stock_milli + deficit_milli
         if missing_milli > 0:
             raised[sku] = missing_milli
+            deficits[sku] = missing_milli if request.is_backorder else deficit_milli
     queue_changes(tx, context, ChangeStock([StockChange(sku, delta_milli=milli) for sku, milli in raised.items()]))
-    return raised
+    return {sku: milli for sku, milli in deficits.items() if milli}
 
 
 def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:

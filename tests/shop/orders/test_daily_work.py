@@ -375,6 +375,20 @@ def test_goods_receipt_covers_back_orders_first(env: OrderEnvironment, quantitie
     assert receive_flour(env, 10) == left
 
 
+@pytest.mark.parametrize("is_handed_over", [False, True])
+def test_goods_that_are_here_can_be_sold_beside_a_back_order(env: OrderEnvironment, is_handed_over: bool) -> None:
+    enter(env, 53, is_backorder=True)
+    assert enter(env, 1, correct_stock=True, is_handed_over=is_handed_over)["number"]
+    assert receive_flour(env, 10) == "7"
+
+
+def test_back_order_keeps_the_deficit_of_one_that_is_marked_ready(env: OrderEnvironment) -> None:
+    order = enter(env, 53, is_backorder=True)
+    run(env, SubmitOrderAction, order=order["id"], action="shipment", data={"status": "ready"})
+    enter(env, 4, is_backorder=True)
+    assert receive_flour(env, 10) == "3"
+
+
 def test_canceled_back_order_restocks_only_what_was_there(env: OrderEnvironment) -> None:
     order = enter(env, 53, is_backorder=True)
     run(env, SubmitOrderAction, order=order["id"], action="cancel")
