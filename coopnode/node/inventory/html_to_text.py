@@ -102,6 +102,8 @@ class _TextExtractor(HTMLParser):
         super().__init__(convert_charrefs=True)
         self.parts: list[str] = []
         self._dropped_stack: list[str] = []
+        self._has_pending_bullet = False
+        """A bullet waits for its text, which editors often wrap in a paragraph."""
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         if tag in _DROPPED_TAGS:
@@ -109,9 +111,11 @@ class _TextExtractor(HTMLParser):
         elif not self._dropped_stack:
             self._append_break(tag)
             if tag == "li":
-                self.parts.append("- ")
+                self._has_pending_bullet = True
 
     def handle_endtag(self, tag: str) -> None:
+        if tag == "li":
+            self._has_pending_bullet = False
         if tag in self._dropped_stack:
             while self._dropped_stack.pop() != tag:
                 pass
@@ -123,8 +127,12 @@ class _TextExtractor(HTMLParser):
             self._append_break(tag)
 
     def handle_data(self, data: str) -> None:
-        if not self._dropped_stack:
-            self.parts.append(data)
+        if self._dropped_stack:
+            return
+        if self._has_pending_bullet and data.strip():
+            self.parts.append("- ")
+            self._has_pending_bullet = False
+        self.parts.append(data)
 
     def _append_break(self, tag: str) -> None:
         if tag in _BLOCKS:

@@ -21,6 +21,8 @@ pytestmark = pytest.mark.quick
         ("<p>wrapped\nin the\n  source</p>", "wrapped in the source"),
         ("a<br>b<br/>c", "a\nb\nc"),
         ("<ul><li>red</li><li>blue</li></ul>", "- red\n- blue"),
+        ("<ul><li><p>red</p></li><li> <div>blue</div></li></ul>", "- red\n\n- blue"),
+        ("<ul><li></li></ul>red", "red"),
         ("<b>bold</b> and <i>slanted</i>", "bold and slanted"),
         ("Salt &amp; pepper &lt;ground&gt; 85&nbsp;% &#8364;", "Salt & pepper <ground> 85 % €"),
         ("before<script>alert('x')</script>after", "beforeafter"),
