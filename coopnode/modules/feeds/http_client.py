@@ -119,7 +119,11 @@ class FeedHttpClient:
             if response.status not in _REDIRECTS or "location" not in response.headers:
                 return response
             # Many shops echo the whole query in the redirect, including the secrets.
-            url = _without_query(urljoin(url, response.headers["location"]), query)
+            try:
+                url = _without_query(urljoin(url, response.headers["location"]), query)
+                _origin(url)
+            except ValueError:  # a malformed host or port
+                break
             if urlsplit(url).scheme not in ("http", "https"):
                 break
             if method != "GET":

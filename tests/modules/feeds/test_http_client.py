@@ -123,6 +123,16 @@ async def test_credentials_are_bound_to_their_feed(member: FeedHarness) -> None:
         assert "Enter them again" in str((await member.run_feed("thief")).error_message)
 
 
+@pytest.mark.parametrize("location", ["http://shop.example:99999/", "http://shop.example:x/", "http://[shop/"])
+async def test_malformed_redirect_asks_for_the_final_url(member: FeedHarness, location: str) -> None:
+    async def shop(_: web.Request) -> web.Response:
+        return web.Response(status=302, headers={"Location": location})
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/stock.csv")
+        assert "Enter the final URL" in str((await member.run_feed()).error_message)
+
+
 async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     async def shop(request: web.Request) -> web.Response:
         if "circle" in request.path:
