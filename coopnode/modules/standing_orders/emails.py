@@ -88,6 +88,10 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
     for part in view.parts:
         if part.holiday:
             yield part.holiday.describe(part.member_name).translate()
+            yield _(
+                "Nothing will be ordered from {name} this time, unless you change the next order date.",
+                name=part.member_name,
+            )
             continue
         agreed, current = (
             total and format_money(total.minor, total.currency) for total in (part.agreed_total, part.current_total)

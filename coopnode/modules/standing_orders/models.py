@@ -88,6 +88,8 @@ class StandingOrder(Struct, kw_only=True):
     """Why the node has paused it."""
     history: list[tuple[date, Outcome]] = []
     """The latest dates, oldest first."""
+    partly_ordered_dates: list[date] = []
+    """The latest dates that left out a closed seller. Not an `Outcome`, which older versions could not decode."""
 
     @property
     def interval(self) -> timedelta:

@@ -71,7 +71,7 @@ class StandingOrderView(Struct, kw_only=True):
     shipping_address: PostalAddress | None
     parts: list[StandingPartView]
     history: list[tuple[str, str]]
-    """(date, one of ordered, skipped and missed), newest first."""
+    """(date, one of ordered, partly_ordered, skipped and missed), newest first."""
     prices: str
     """Identifies the current totals; see `ChangeStandingOrder`."""
 

@@ -108,6 +108,9 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
             drafts = _list_open_drafts(tx, context, standing)
             if drafts:
                 _order(tx, context, standing, drafts, was_sent=was_sent)
+            if drafts and drafts != standing.drafts and not was_sent:
+                dates = [*standing.partly_ordered_dates, standing.next_date]
+                standing.partly_ordered_dates = dates[-models.MAX_HISTORY :]
             standing.advance(Outcome.ORDERED if drafts or was_sent else Outcome.SKIPPED)
         elif is_due:
             standing.advance(Outcome.MISSED)

@@ -43,7 +43,10 @@ def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -
         user_email="" if user is None else user.email,
         shipping_address=standing.customer.shipping_address,
         parts=parts,
-        history=[(str(past), outcome.value) for past, outcome in reversed(standing.history)],
+        history=[
+            (str(past), "partly_ordered" if past in standing.partly_ordered_dates else outcome.value)
+            for past, outcome in reversed(standing.history)
+        ],
         prices=",".join(f"{total.minor}{total.currency}" for part in parts if (total := part.current_total)),
     )
 
@@ -74,6 +77,7 @@ def _build_part(
         items, current = _estimate(tx, context, standing, draft, customer_id)
     wanted = standing.get_delivery_date(draft, day, schedule)
     holidays = SellerTerms(tx, context, draft.seller).holidays
+    order_at_ms = max(standing.order_at_ms, standing.get_order_time_ms(day))  # a late notice postpones the order
     return StandingPartView(
         member=draft.seller.hex(),
         member_name=CatalogReader(tx, context).get_member_name(draft.seller),
@@ -87,7 +91,7 @@ def _build_part(
         or date.fromisoformat(wanted) in schedule.list_open_days(standing.get_order_time_ms(day)),
         weekdays=() if schedule is None else schedule.weekdays,
         weekday=date.fromisoformat(wanted).isoweekday() if wanted else 0,
-        holiday=next((holiday for holiday in holidays if holiday.includes(standing.get_order_time_ms(day))), None),
+        holiday=next((holiday for holiday in holidays if holiday.includes(order_at_ms)), None),
         agreed_total=agreed,
         current_total=current,
         needs_consent=current is not None

@@ -416,9 +416,17 @@ def test_sellers_holiday_skips_a_date_without_pausing(site: Site) -> None:
     site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-27", last_day="2027-03-31")
     ((_recipient, _subject, text),) = site.run_at("2027-03-28 12:00Z")
     assert "is closed from Sat, 27 Mar 2027" in text
+    assert "Nothing will be ordered from" in text
     for moment in ("2027-03-29 14:00Z", "2027-04-04 12:00Z", "2027-04-05 14:00Z"):
         site.run_at(moment)
     assert [day for _status, _total, day in site.list_sales()] == ["2027-03-23", "2027-04-06"]
+
+
+def test_late_notice_names_a_holiday_that_the_postponed_order_runs_into(site: Site) -> None:
+    site.start_as_consumer()
+    site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-30", last_day="2027-03-30")
+    ((_recipient, _subject, text),) = site.run_at("2027-03-29 20:00Z")
+    assert "Nothing will be ordered from" in text
 
 
 @pytest.mark.parametrize(("email", "status"), [(ABE, PurchaseStatus.REJECTED), (RITA, PurchaseStatus.WITHDRAWN)])
