@@ -73,6 +73,18 @@ async def test_retries_back_off_survive_a_restart_and_end(market: OrderEnvironme
     assert {request.headers["webhook-id"] for request in inbox.received} == {delivery.id}
 
 
+async def test_redeliver_does_not_wait_for_the_next_retry(market: OrderEnvironment, inbox: WebhookInbox) -> None:
+    inbox.statuses = [500]
+    add_endpoint(market, inbox.url)
+    market.buy()
+    async with serve_member(market.net) as shop:
+        node = shop.node
+        assert (await wait_for_attempts(node, 1))[0].status == "pending"
+        assert (await node.execute(RedeliverWebhooks("erp"))).count == 1
+        assert (await wait_for_attempts(node, 1))[0].status == "delivered"
+        assert (await node.execute(RedeliverWebhooks("erp"))).count == 0
+
+
 async def test_redirect_is_not_followed_and_gone_pauses(market: OrderEnvironment, inbox: WebhookInbox) -> None:
     inbox.headers = {"Location": inbox.url, "Retry-After": "60"}
     inbox.statuses = [307, 410]

@@ -105,6 +105,9 @@ class WebhookTable(FeatureTable):
         return count(status=JobStatus.PENDING), count(status=JobStatus.FAILED)
 
     def requeue(self, endpoint: str, event_id: str) -> int:
-        """Restart the delivery of an event, or with "" of all that were given up. Returns their number."""
-        filters = {"key": f"{endpoint} {event_id}"} if event_id else {"status": JobStatus.FAILED}
-        return self._jobs.restart(kind=WEBHOOK_JOB, destination=endpoint, **filters)
+        """Restart the delivery of an event, or with "" of all undelivered ones. Returns their number."""
+        if event_id:
+            return self._jobs.restart(kind=WEBHOOK_JOB, destination=endpoint, key=f"{endpoint} {event_id}")
+        # Pending ones first, because restarting makes the failed ones pending.
+        statuses = (JobStatus.PENDING, JobStatus.FAILED)
+        return sum(self._jobs.restart(kind=WEBHOOK_JOB, destination=endpoint, status=status) for status in statuses)
