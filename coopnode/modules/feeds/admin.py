@@ -134,7 +134,7 @@ def get_sales_policy_labels() -> dict[str, str]:
 def get_missing_policy_labels() -> dict[str, str]:
     """Return the labels of the options for handling listings that disappear from a feed's source."""
     return {
-        MissingProductPolicy.REMOVE: _("Delete the products"),
+        MissingProductPolicy.REMOVE: _("Remove the products from the shop"),
         MissingProductPolicy.SOLD_OUT: _("Mark the products as sold out"),
         MissingProductPolicy.KEEP: _("Keep the products unchanged"),
     }

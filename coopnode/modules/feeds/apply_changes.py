@@ -136,8 +136,8 @@ async def apply_feed_plan(
 ) -> None:
     """Publish a feed's draft like an imported file, in short transactions. Raises NodeError.
 
-    Removed records are deleted or marked sold out, as configured. A feed claims records only from the commit on, since
-    it may later delete them. If a crash leaves some unclaimed, the run is repeated.
+    Missing products are removed or marked sold out, as configured. A feed claims records only from the commit on, since
+    it may later remove them. If a crash leaves some unclaimed, the run is repeated.
     """
     context = host.context
     remote_ids = {} if source.shop_sync is None else source.shop_sync.remote_ids
@@ -187,9 +187,10 @@ def _preview_draft(
     """Complete the draft. Return the ID of its plan, and the keys that the feed has yet to claim, by collection."""
     draft = context.import_draft
     unclaimed = {name: tx.table(FeedTable).list_unclaimed(feed.name, name, draft) for name in (LISTING, STOCK)}
-    if plan.removed and source.shop_sync is None and _lacks_titles(draft):
+    if plan.removed and source.shop_sync is None and _cannot_restore(draft):
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
-    draft.add([*_removal_records(context, feed, plan.removed), *((LISTING, key, WITHDRAWAL) for key in plan.paused)])
+    removals = _removal_records(context, feed, plan.removed, is_file=source.shop_sync is None)
+    draft.add([*removals, *((LISTING, key, WITHDRAWAL) for key in plan.paused)])
     return import_operations.preview_import(tx, context, PreviewImport()).plan_id, unclaimed
 
 
@@ -235,8 +236,21 @@ def _is_price_list(draft: ImportDraft) -> bool:
     return _lacks_titles(draft) and not draft.count(STOCK)
 
 
+def _cannot_restore(draft: ImportDraft) -> bool:
+    """Return whether the draft has rows, but none with the name and price that put a product back on sale."""
+    has_rows = bool(draft.count(STOCK))
+    for _, _, value in draft.iter_records(LISTING):
+        if value is None:
+            return False
+        patch = decode_patch(value)
+        if patch.has_title and (_PRICE_KEY in patch.fields or patch.dated_prices or patch.complete_fields):
+            return False
+        has_rows = True
+    return has_rows
+
+
 def _lacks_titles(draft: ImportDraft) -> bool:
-    """Return whether the draft has listings, but no names. Such a source could not restore a product it deleted."""
+    """Return whether the draft has listings, but no names."""
     has_rows = False
     for _, _, value in draft.iter_records(LISTING):
         if value is None or decode_patch(value).has_title:
@@ -342,17 +356,22 @@ def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
 
 
 def _removal_records(
-    context: NodeContext, feed: FeedConfig, removed: RemovedKeys
+    context: NodeContext, feed: FeedConfig, removed: RemovedKeys, *, is_file: bool
 ) -> Iterator[tuple[str, bytes, bytes | None]]:
     """Yield the catalog changes for listings and stock locations that have left the feed's source."""
+    listing_keys = {key for collection, key in removed if collection == LISTING}
+    stock_keys = [key for collection, key in removed if collection == STOCK]
     if feed.missing_policy is MissingProductPolicy.REMOVE:
-        yield from ((collection, key, None) for collection, key in removed)
+        if is_file:
+            # Many exports omit what is sold out or out of season. It must return with what the seller has added.
+            yield from ((LISTING, key, WITHDRAWAL) for key in sorted(listing_keys))
+            yield from ((STOCK, key, None) for key in stock_keys if _sku_from_key(key) not in listing_keys)
+        else:
+            yield from ((collection, key, None) for collection, key in removed)
         return
     zero_stock = records.encode_record(
         STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "updated_at_ms": context.env.now_ms()}
     )
-    listing_keys = {key for collection, key in removed if collection == LISTING}
-    stock_keys = [key for collection, key in removed if collection == STOCK]
     # If the listing still exists, delete the location's stock record instead of showing it as zero.
     yield from ((STOCK, key, zero_stock if _sku_from_key(key) in listing_keys else None) for key in stock_keys)
     without_stock = listing_keys - {_sku_from_key(key) for key in stock_keys}

@@ -37,8 +37,7 @@ def write_csv(path: Path, count: int) -> None:
 
 
 async def count_listings(node: RunningNode) -> int:
-    total: int = (await node.perform(rpc(ListInventory)))["total"]
-    return total
+    return sum(item["is_published"] for item in (await node.perform(rpc(ListInventory)))["listings"])
 
 
 async def reload_until_shown(member: AdminSession, path: str, text: str) -> str:

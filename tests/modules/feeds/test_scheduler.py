@@ -75,7 +75,7 @@ async def test_missing_products_follow_configured_action(member: FeedHarness, mi
     await member.run_feed()
     member.write_csv(*make_rows(3))
     assert (await member.run_feed()).removed == (missing != "keep")
-    assert member.stock() == EXPECTED_STOCK[missing]
+    assert {sku: member.stock()[sku] for sku in member.published_listings()} == EXPECTED_STOCK[missing]
     assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED  # The product is counted as missing only once.
 
 
@@ -147,7 +147,7 @@ async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness
     assert (await member.run_feed(accept=True)).status is FeedRunStatus.NEEDS_CONFIRMATION
     assert len(member.stock()) == 10
     assert (await member.run_feed(accept=True)).status is FeedRunStatus.PUBLISHED
-    assert len(member.stock()) == 1
+    assert len(member.published_listings()) == 1
     assert member.context.database.read(rpc(GetStatus), member.context)["warnings"] == []
 
 

@@ -123,6 +123,27 @@ async def test_sales_between_the_steps_of_a_run_count_once(
     assert await shop.sync(600) == str(600 - len(orders))
 
 
+@pytest.mark.parametrize(
+    ("header", "plums", "pears"),
+    [
+        ("sku,title,price,quantity", "plums,Plums,3.00,8", "pears,Pears,2.00,5"),
+        ("sku,title,quantity", "plums,Plums,8", "pears,Pears,5"),
+        ("sku,quantity", "plums,8", "pears,5"),
+    ],
+)
+async def test_product_that_an_export_omits_returns_intact(shop: FileShop, header: str, plums: str, pears: str) -> None:
+    before = shop.feeds.published_listings()["plums"]
+    assert before["tax_bp"] == 700
+    for rows in ([pears], [pears], [plums, pears]):
+        (shop.feeds.directory / "stock.csv").write_text("\n".join([header, *rows, ""]))
+        if (await shop.feeds.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION:
+            await shop.feeds.run_feed(accept=True)
+        is_offered = "plums" in shop.feeds.published_listings() and shop.feeds.stock()["plums"] != "0"
+        assert is_offered == (plums in rows)
+    assert shop.feeds.published_listings()["plums"] == before
+    assert shop.feeds.stock()["plums"] == "8"
+
+
 async def test_unknown_policy_is_refused(shop: FileShop) -> None:
     with pytest.raises(InvalidInputError, match="auto, subtract, included"):
         await shop.sync(10, replace=True, sales_policy="often")
