@@ -374,5 +374,6 @@ def _removal_records(
     )
     # If the listing still exists, delete the location's stock record instead of showing it as zero.
     yield from ((STOCK, key, zero_stock if _sku_from_key(key) in listing_keys else None) for key in stock_keys)
-    without_stock = listing_keys - {_sku_from_key(key) for key in stock_keys}
+    stated_keys = (key for _, key, _ in context.import_draft.iter_records(STOCK))
+    without_stock = listing_keys - set(map(_sku_from_key, chain(stock_keys, stated_keys)))
     yield from ((STOCK, records.make_stock_key(key.decode()), zero_stock) for key in sorted(without_stock))

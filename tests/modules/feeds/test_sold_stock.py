@@ -140,6 +140,7 @@ async def test_product_that_an_export_omits_returns_intact(shop: FileShop, heade
             await shop.feeds.run_feed(accept=True)
         is_offered = "plums" in shop.feeds.published_listings() and shop.feeds.stock()["plums"] != "0"
         assert is_offered == (plums in rows)
+        assert shop.feeds.stock()["pears"] == "5"
     assert shop.feeds.published_listings()["plums"] == before
     assert shop.feeds.stock()["plums"] == "8"
 
