@@ -138,8 +138,6 @@ class FeedTable(FeatureTable):
         """Remove an import feed's ownership of the catalog records given as (collection, key) pairs."""
         rows = ((collection, key, name) for collection, key in records)
         self._execute_many("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
-        stock_keys = ((key,) for collection, key in records if collection == STOCK)
-        self._execute_many("DELETE FROM feed_baselines WHERE key = ?", stock_keys)
 
     # Baselines: the quantities that a file last stated, for the stock records that have had sales since
 
@@ -149,7 +147,8 @@ class FeedTable(FeatureTable):
         return self._select_one(FeedRow, condition, (STOCK, key))
 
     def add_baseline(self, name: str, key: bytes, quantity_milli: int) -> None:
-        """Store the baseline of a stock record, unless it has one."""
+        """Store the baseline of a stock record, unless it has one from this feed."""
+        self._execute("DELETE FROM feed_baselines WHERE key = ? AND feed <> ?", (key, name))
         sql = "INSERT OR IGNORE INTO feed_baselines (key, feed, quantity_milli) VALUES (?, ?, ?)"
         self._execute(sql, (key, name, quantity_milli))
 

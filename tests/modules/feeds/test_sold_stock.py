@@ -145,6 +145,20 @@ async def test_product_that_an_export_omits_returns_intact(shop: FileShop, heade
     assert shop.feeds.stock()["plums"] == "8"
 
 
+@pytest.mark.parametrize("policy", ["auto", "subtract"])
+@pytest.mark.parametrize(("sold", "left"), [(4, "6"), (10, "10")])
+async def test_omitted_product_keeps_its_sales_unless_it_was_sold_out(
+    shop: FileShop, policy: str, sold: int, left: str
+) -> None:
+    await shop.sync(10, replace=True, sales_policy=policy)
+    await shop.sell(sold)
+    (shop.feeds.directory / "stock.csv").write_text("sku,title,price,quantity,unit,tax\npears,Pears,2.00,5,kg,7\n")
+    if (await shop.feeds.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION:
+        await shop.feeds.run_feed(accept=True)
+    assert "plums" not in shop.feeds.published_listings()
+    assert [await shop.sync(10, pears=pears) for pears in (5, 4)] == [left, left]
+
+
 async def test_unknown_policy_is_refused(shop: FileShop) -> None:
     with pytest.raises(InvalidInputError, match="auto, subtract, included"):
         await shop.sync(10, replace=True, sales_policy="often")

@@ -68,7 +68,9 @@ class SalesDeduction(Struct):
             current_milli = _get_milli(key, current.get(key))
             if stated_milli is None or current_milli is None:
                 continue
-            change_milli = stated_milli - baselines[key]
+            if not current_milli and tx.table(FeedTable).get_stock_owner(key) is None:
+                self.baselines[key] = 0  # The file had dropped a product that is sold out here too.
+            change_milli = stated_milli - self.baselines[key]
             if self.policy is SalesPolicy.AUTO:  # A fall may be these very sales, entered in the source.
                 change_milli = max(0, change_milli)
             adjusted[key] = _set_milli(key, value, min(stated_milli, current_milli + change_milli))
