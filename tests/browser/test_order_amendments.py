@@ -175,7 +175,7 @@ async def test_addition_by_phone_for_another_sites_guest_becomes_its_own_order(p
         await page.get_by_role("button", name="Withdraw and order separately").click()
         await page.get_by_role("button", name="Create order").click()
         await expect(page.get_by_text("Belongs with order 2027-00001.").first).to_be_visible()
-    first, second = (market.net.run_operation("anna", rpc(GetOrder), order=f"2027-0000{number}") for number in (1, 2))
+        first, second = [await shop.perform(rpc(GetOrder), order=f"2027-0000{number}") for number in (1, 2)]
     assert (first["pending_amendment"], first["lines"][0]["quantity"]) == (None, 8)
     goods = [(line["sku"], line["quantity"]) for line in second["lines"] if not line["is_deposit"]]
     assert sorted(goods) == [("MILK", 3), ("PAN", 1)]
