@@ -69,7 +69,6 @@ MANIFEST = Manifest(
         MenuEntry("orders", Message("All orders"), "/admin/orders", "orders:read", position=10),
         MenuEntry("orders", Message("Customers"), "/admin/orders/customers", "orders:read", position=20),
         MenuEntry("orders", Message("Pick list"), "/admin/orders/pick-list", "orders:read", position=30),
-        MenuEntry("orders", Message("Empties"), "/admin/orders/empties", "shipments:write", position=32),
         MenuEntry("shop", Message("Saved replies"), "/admin/orders/replies", "orders:read", position=35),
         MenuEntry("purchasing", Message("Purchases"), "/admin/orders?side=buyer", "purchasing:read", position=10),
     ],
