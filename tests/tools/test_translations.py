@@ -49,7 +49,9 @@ def test_every_message_is_translated(language: str, extracted: set[MessageId]) -
 
 @pytest.mark.parametrize("language", TRANSLATED_LANGUAGES)
 def test_compiled_catalog_is_up_to_date(language: str) -> None:
-    assert get_catalog_path(language, "mo").read_bytes() == compile_catalog(load_catalog(language))
+    # Compared outside the assertion, because pytest needs minutes to show the difference.
+    is_current = get_catalog_path(language, "mo").read_bytes() == compile_catalog(load_catalog(language))
+    assert is_current, "run `make translations`"
 
 
 def test_timestamps_in_a_message_are_marked_up_and_values_are_escaped() -> None:
