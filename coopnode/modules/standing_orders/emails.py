@@ -88,10 +88,14 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
     for part in view.parts:
         if part.holiday:
             yield part.holiday.describe(part.member_name).translate()
-            yield _(
-                "Nothing will be ordered from {name} this time, unless you change the next order date.",
-                name=part.member_name,
-            )
+            if part.late_order_ms:
+                moment = format_moment(part.late_order_ms, view.time_zone)
+                yield _("Your order from {name} will be placed on {moment}.", name=part.member_name, moment=moment)
+            else:
+                yield _(
+                    "Nothing will be ordered from {name} this time, unless you change the next order date.",
+                    name=part.member_name,
+                )
             continue
         agreed, current = (
             total and format_money(total.minor, total.currency) for total in (part.agreed_total, part.current_total)

@@ -31,6 +31,8 @@ NOTICE_LEAD_MS = 48 * HOUR_MS
 """How long before an order its notice is sent."""
 MIN_NOTICE_MS = 12 * HOUR_MS
 """How long the order waits after a notice that was late."""
+REOPENING_DELAY_MS = HOUR_MS
+"""How long after a seller's holiday a postponed order leaves, in case the seller's clock is behind."""
 MAX_HISTORY = 12
 NOTIFICATION_SIDE = "standing_order"
 """Marks the notifications about a standing order, whose ID takes the place of an order's."""
@@ -66,6 +68,14 @@ class StandingOrderOwner(Struct, frozen=True):
 MEMBER = StandingOrderOwner()
 
 
+class PostponedOrder(Struct, frozen=True):
+    """A seller's part of a past date, which leaves when their holiday is over."""
+
+    day: date
+    seller: bytes
+    order_at_ms: int
+
+
 class StandingOrder(Struct, kw_only=True):
     """What is ordered, for whom and when. Dates are local to `time_zone`."""
 
@@ -90,6 +100,7 @@ class StandingOrder(Struct, kw_only=True):
     """The latest dates, oldest first."""
     partly_ordered_dates: list[date] = []
     """The latest dates that left out a closed seller. Not an `Outcome`, which older versions could not decode."""
+    postponed: list[PostponedOrder] = []
 
     @property
     def interval(self) -> timedelta:
@@ -124,6 +135,25 @@ class StandingOrder(Struct, kw_only=True):
         while schedule.get_cutoff_ms(wanted) <= self.get_order_time_ms(day):
             wanted += timedelta(weeks=1)
         return str(wanted)
+
+    def mark_left_out(self, day: date) -> None:
+        """Record that a date which counts as ordered has gone without a closed seller."""
+        if len({draft.seller for draft in self.drafts}) == 1:
+            self.history = [(past, Outcome.SKIPPED if past == day else outcome) for past, outcome in self.history]
+        elif day not in self.partly_ordered_dates:
+            self.partly_ordered_dates = [*self.partly_ordered_dates, day][-MAX_HISTORY:]
+
+    def drop_postponed(self) -> None:
+        """Give up the orders that wait for a seller to reopen."""
+        for postponed in self.postponed:
+            self.mark_left_out(postponed.day)
+        self.postponed = []
+
+    def pause(self) -> None:
+        """Order nothing more until it is resumed."""
+        self.is_paused = True
+        self.order_at_ms = 0
+        self.drop_postponed()
 
     def advance(self, outcome: Outcome) -> None:
         """Record what became of the next date, and move on to the one after it."""
@@ -164,7 +194,8 @@ def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
 
 def save_standing_order(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
     """Store a standing order with the time at which it next needs attention."""
-    wake_at_ms = None if standing.is_paused else standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
+    next_ms = standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
+    wake_at_ms = None if standing.is_paused else min([next_ms, *(part.order_at_ms for part in standing.postponed)])
     now_ms = context.env.now_ms()
     restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
     content = msgspec.json.encode(standing)

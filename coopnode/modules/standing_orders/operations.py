@@ -104,8 +104,7 @@ def change_standing_order(
     now_ms = context.env.now_ms()
     match request.action:
         case "pause":
-            standing.is_paused = True
-            standing.order_at_ms = 0
+            standing.pause()
         case "resume":
             _take_over(tx, standing, user_id)
             while standing.is_paused and standing.scheduled_ms <= now_ms:
@@ -175,8 +174,7 @@ def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, c
     standing.owner = StandingOrderOwner(user_id, account_id)
     standing.request_fields = _select_destination(standing.request_fields)
     standing.request_fields.pop("return_url", None)
-    standing.is_paused = True
-    standing.order_at_ms = 0
+    standing.pause()
     standing.problem = Message("It was moved from another site. End it there, and then resume it here.")
     models.save_standing_order(tx, context, standing)
 

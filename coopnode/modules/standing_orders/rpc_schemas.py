@@ -39,7 +39,11 @@ class StandingPartView(Struct, kw_only=True):
     shipping_method: str
     note: str
     holiday: ShopHoliday | None
-    """Set if the seller is closed on the next date, so that nothing is ordered from them."""
+    """Set if the seller is closed on the next date."""
+    late_order_ms: int | None
+    """When it is then ordered instead; None if it is skipped."""
+    postponed_until_ms: int | None
+    """When the last date's order leaves, if it still waits for the seller to reopen."""
     delivery_date: str
     """The day that the next order will ask for; empty if the method has no fixed days."""
     is_day_available: bool
@@ -71,7 +75,7 @@ class StandingOrderView(Struct, kw_only=True):
     shipping_address: PostalAddress | None
     parts: list[StandingPartView]
     history: list[tuple[str, str]]
-    """(date, one of ordered, partly_ordered, skipped and missed), newest first."""
+    """(date, one of ordered, partly_ordered, postponed, skipped and missed), newest first."""
     prices: str
     """Identifies the current totals; see `ChangeStandingOrder`."""
 

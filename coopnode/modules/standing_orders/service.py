@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
+from datetime import date
 from functools import partial
 
 import msgspec
@@ -20,7 +21,7 @@ from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow
 from coopnode.modules.standing_orders import models, views
-from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
+from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, PostponedOrder, StandingOrder
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.module_services import ModuleService
@@ -96,7 +97,9 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     _check_owner(tx, context, standing)
     if row.restored_ms != tx.meta.get_int(RESTORED_AT_KEY):  # the user may have skipped or ended it since the backup
         standing.order_at_ms = 0
+        standing.drop_postponed()
         models.queue_notice(tx, context, standing, NoticeKind.RESTORED)
+    _order_postponed(tx, context, standing)
     if standing.order_at_ms > max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS):  # the clock was ahead
         standing.order_at_ms = 0
     latest = standing.get_latest_due_date(now_ms)
@@ -108,10 +111,14 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
             drafts = _list_open_drafts(tx, context, standing)
             if drafts:
                 _order(tx, context, standing, drafts, was_sent=was_sent)
-            if drafts and drafts != standing.drafts and not was_sent:
-                dates = [*standing.partly_ordered_dates, standing.next_date]
-                standing.partly_ordered_dates = dates[-models.MAX_HISTORY :]
-            standing.advance(Outcome.ORDERED if drafts or was_sent else Outcome.SKIPPED)
+            day = standing.next_date
+            closed = [] if was_sent else [draft.seller for draft in standing.drafts if draft not in drafts]
+            postponed = [_postpone(tx, context, standing, seller, day) for seller in dict.fromkeys(closed)]
+            standing.postponed = [*standing.postponed, *filter(None, postponed)]
+            is_ordered = drafts or was_sent or any(postponed)
+            standing.advance(Outcome.ORDERED if is_ordered else Outcome.SKIPPED)
+            if is_ordered and not all(postponed):
+                standing.mark_left_out(day)
         elif is_due:
             standing.advance(Outcome.MISSED)
         else:
@@ -126,8 +133,7 @@ def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: byt
     """Pause a standing order that cannot be ordered, and tell its owner why."""
     if (row := tx.table(StandingOrderTable).get(standing_id)) is not None:
         standing = models.decode_standing_order(row)
-        standing.is_paused = True
-        standing.order_at_ms = 0
+        standing.pause()
         standing.problem = problem
         models.save_standing_order(tx, context, standing)
         models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
@@ -212,6 +218,30 @@ def _list_open_drafts(tx: Transaction, context: NodeContext, standing: StandingO
     drafts = [draft for draft in standing.drafts if not SellerTerms(tx, context, draft.seller).is_on_holiday]
     is_route_broken = drafts != standing.drafts and any(draft.stops for draft in standing.drafts)
     return [] if is_route_broken else drafts
+
+
+def _postpone(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, seller: bytes, day: date
+) -> PostponedOrder | None:
+    order_at_ms = views.find_late_order_ms(tx, context, standing, seller, day, context.env.now_ms())
+    return None if order_at_ms is None else PostponedOrder(day, seller, order_at_ms)
+
+
+def _order_postponed(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
+    """Order from the sellers who have reopened, unless the next order has become due as well."""
+    now_ms = context.env.now_ms()
+    if now_ms >= standing.scheduled_ms:
+        standing.drop_postponed()
+    due = [part for part in standing.postponed if part.order_at_ms <= now_ms]
+    standing.postponed = [part for part in standing.postponed if part not in due]
+    for part in due:
+        if SellerTerms(tx, context, part.seller).is_on_holiday:  # They have extended it.
+            if later := _postpone(tx, context, standing, part.seller, part.day):
+                standing.postponed.append(later)
+            else:
+                standing.mark_left_out(part.day)
+        elif drafts := [draft for draft in standing.drafts if draft.seller == part.seller]:
+            _order(tx, context, msgspec.structs.replace(standing, next_date=part.day), drafts, was_sent=False)
 
 
 def _order(

@@ -43,12 +43,15 @@ def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -
         user_email="" if user is None else user.email,
         shipping_address=standing.customer.shipping_address,
         parts=parts,
-        history=[
-            (str(past), "partly_ordered" if past in standing.partly_ordered_dates else outcome.value)
-            for past, outcome in reversed(standing.history)
-        ],
+        history=[(str(past), _name_outcome(standing, past, outcome)) for past, outcome in reversed(standing.history)],
         prices=",".join(f"{total.minor}{total.currency}" for part in parts if (total := part.current_total)),
     )
+
+
+def _name_outcome(standing: StandingOrder, day: date, outcome: models.Outcome) -> str:
+    if any(part.day == day for part in standing.postponed):
+        return "postponed"
+    return "partly_ordered" if day in standing.partly_ordered_dates else outcome.value
 
 
 def find_schedule(tx: Transaction, context: NodeContext, draft: SellerOrderDraft) -> DeliverySchedule | None:
@@ -56,6 +59,32 @@ def find_schedule(tx: Transaction, context: NodeContext, draft: SellerOrderDraft
     if draft.price_limit is None or draft.price_limit.collector_id is not None:
         return None
     return delivery_days.load_schedules(SellerTerms(tx, context, draft.seller)).get(draft.price_limit.shipping_method)
+
+
+def find_late_order_ms(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, seller: bytes, day: date, closed_ms: int
+) -> int | None:
+    """Return when to order a date's goods from a seller who is closed at *closed_ms*; None if they are back too late.
+
+    That is after the delivery day's cut-off or, without a fixed day, more than halfway to the next order.
+    """
+    if any(draft.stops for draft in standing.drafts):  # A route collects from all sellers at once.
+        return None
+    holidays = SellerTerms(tx, context, seller).holidays
+    order_at_ms = closed_ms
+    for holiday in holidays:
+        if holiday.includes(order_at_ms):
+            order_at_ms = holiday.until_ms + models.REOPENING_DELAY_MS
+    for draft in (draft for draft in standing.drafts if draft.seller == seller):
+        schedule = find_schedule(tx, context, draft)
+        if schedule and (wanted := standing.get_delivery_date(draft, day, schedule)):
+            delivery_day = date.fromisoformat(wanted)
+            is_in_time = order_at_ms < schedule.get_cutoff_ms(delivery_day) and not schedule.is_closed(delivery_day)
+        else:
+            is_in_time = order_at_ms < standing.get_order_time_ms(day + standing.interval / 2)
+        if not is_in_time:
+            return None
+    return order_at_ms
 
 
 def _build_part(
@@ -78,6 +107,7 @@ def _build_part(
     wanted = standing.get_delivery_date(draft, day, schedule)
     holidays = SellerTerms(tx, context, draft.seller).holidays
     order_at_ms = max(standing.order_at_ms, standing.get_order_time_ms(day))  # a late notice postpones the order
+    holiday = next((holiday for holiday in holidays if holiday.includes(order_at_ms)), None)
     return StandingPartView(
         member=draft.seller.hex(),
         member_name=CatalogReader(tx, context).get_member_name(draft.seller),
@@ -91,7 +121,9 @@ def _build_part(
         or date.fromisoformat(wanted) in schedule.list_open_days(standing.get_order_time_ms(day)),
         weekdays=() if schedule is None else schedule.weekdays,
         weekday=date.fromisoformat(wanted).isoweekday() if wanted else 0,
-        holiday=next((holiday for holiday in holidays if holiday.includes(order_at_ms)), None),
+        holiday=holiday,
+        late_order_ms=find_late_order_ms(tx, context, standing, draft.seller, day, order_at_ms) if holiday else None,
+        postponed_until_ms=next((part.order_at_ms for part in standing.postponed if part.seller == draft.seller), None),
         agreed_total=agreed,
         current_total=current,
         needs_consent=current is not None

@@ -422,6 +422,38 @@ def test_sellers_holiday_skips_a_date_without_pausing(site: Site) -> None:
     assert [day for _status, _total, day in site.list_sales()] == ["2027-03-23", "2027-04-06"]
 
 
+def close_on_the_order_date(site: Site) -> str:
+    """Close from Saturday through Tuesday, with an order on Monday for Friday. Return the notice."""
+    site.start_as_consumer()
+    site.edit(weekdays={site.view().parts[0].member: 5})
+    site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-27", last_day="2027-03-30")
+    ((_recipient, _subject, text),) = site.run_at("2027-03-28 12:00Z")
+    site.run_at("2027-03-29 14:00Z")
+    assert site.view().history == [("2027-03-29", "postponed")]
+    return text
+
+
+def test_seller_who_is_back_before_the_cutoff_gets_the_order_then(site: Site) -> None:
+    assert "from anna will be placed on 31 Mar 2027" in close_on_the_order_date(site)
+    for moment in ("2027-03-31 06:00Z", "2027-03-31 07:00Z"):
+        site.run_at(moment)
+        assert site.list_sales() == [FIRST, ("accepted", 500, "2027-04-02")]
+    assert (site.view().history, site.view().next_date) == ([("2027-03-29", "ordered")], "2027-04-05")
+    assert site.count_checkouts() == 2
+
+
+@pytest.mark.parametrize("event", ["pause", "longer holiday", "site offline"])
+def test_postponed_order_is_given_up(site: Site, event: str) -> None:
+    close_on_the_order_date(site)
+    if event == "pause":
+        site.change("pause")
+        site.change("resume")
+    elif event == "longer holiday":
+        site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-31", last_day="2027-04-01")
+    site.run_at("2027-04-05 12:00Z" if event == "site offline" else "2027-03-31 06:00Z")
+    assert (site.list_sales(), site.view().history) == ([FIRST], [("2027-03-29", "skipped")])
+
+
 def test_late_notice_names_a_holiday_that_the_postponed_order_runs_into(site: Site) -> None:
     site.start_as_consumer()
     site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-30", last_day="2027-03-30")
