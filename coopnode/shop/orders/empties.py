@@ -82,7 +82,13 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
     is_walk_in = not (request.account or request.customer)
     shares: list[_SaleShare] = []
     remaining = request.quantity
-    for thread_id, order in _iter_sales(tx, context, request):
+    unverified = []
+    for thread_id in _list_sales(tx, context, request):
+        order = load_sale(tx, context, thread_id)
+        if request.customer and _may_credit_a_stranger(order):
+            if any(available > 0 for _number, available in _iter_open_deposits(order, request.sku)):
+                unverified.append(order.number)
+            continue
         if is_walk_in and order.balance_due_minor > 0:  # They would pay off a stranger's debt.
             continue
         if shares and order.currency != shares[0].currency:
@@ -101,6 +107,13 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
                 "These empties belong to too many orders. Enter {number} first, and then the rest.",
                 number=request.quantity - remaining,
             ).for_field("quantity")
+    if unverified:
+        raise InvalidInputError(
+            "At most {number} can be taken back here. If guest order {order} is this customer's, record the rest "
+            "there as a return of its deposit.",
+            number=request.quantity - remaining,
+            order=unverified[0],
+        ).for_field("quantity")
     raise InvalidInputError(
         "You cannot take back more empties of '{sku}' than were sold and not yet returned: {number}. "
         "Check the product and the customer, or refund the rest as a discount on one of their orders.",
@@ -109,20 +122,13 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
     ).for_field("quantity")
 
 
-def _iter_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> Iterator[tuple[bytes, OrderState]]:
-    """Yield the sales that may get the empties, latest first, but a customer's unpaid guest orders last.
+def _may_credit_a_stranger(order: OrderState) -> bool:
+    """Return whether a sale's deposit would go to whoever placed it as a guest, and not over the counter.
 
-    Anyone can enter a customer's email or phone at checkout, and would otherwise have their debt paid with the empties.
+    Anyone can enter a customer's email or phone at checkout.
     """
-    unverified = []
-    for thread_id in _list_sales(tx, context, request):
-        order = load_sale(tx, context, thread_id)
-        is_guest_order = is_guest_party(order.buyer) and not payment_status.is_entered_by_seller(order)
-        if request.customer and is_guest_order and order.balance_due_minor > 0:
-            unverified.append((thread_id, order))
-        else:
-            yield thread_id, order
-    yield from unverified
+    is_guest_order = is_guest_party(order.buyer) and not payment_status.is_entered_by_seller(order)
+    return is_guest_order and (order.balance_due_minor > 0 or order.collected_minor > 0)
 
 
 def _list_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> list[bytes]:

@@ -97,7 +97,7 @@ def test_customer_must_be_unambiguous_and_pays_off_their_order_first(env: OrderE
     assert (receipt["credited"]["minor"], receipt["refund"]["minor"]) == (120, 500)
 
 
-def test_guest_who_enters_a_customers_email_gets_their_empties_last(env: OrderEnvironment) -> None:
+def test_guest_who_enters_a_customers_email_does_not_get_their_empties(env: OrderEnvironment) -> None:
     paid = sell(env, 2, is_paid=True, customer={"name": "Gil", "email": "gil@example.org"})
     env.net.clock.tick(1)
     token = "t" * 28
@@ -108,9 +108,14 @@ def test_guest_who_enters_a_customers_email_gets_their_empties_last(env: OrderEn
     unpaid = context.database.read(checkout.list_checkout_orders, context, token)[0].thread_id.hex()
     env.send_event("anna", unpaid, "shipment")
 
-    receipt = take_back(env, 3, customer="gil@example.org")
-    assert [(row["order"], row["quantity"]) for row in receipt["returns"]] == [(paid, 2), (unpaid, 1)]
-    assert (receipt["credited"]["minor"], receipt["refund"]["minor"]) == (310, 620)
+    number = env.view_order("anna", unpaid)["number"]
+    with pytest.raises(InvalidInputError, match=f"At most 2 .* guest order {number} "):
+        take_back(env, 3, customer="gil@example.org")
+    receipt = take_back(env, 2, customer="gil@example.org")
+    assert [(row["order"], row["refund_minor"]) for row in receipt["returns"]] == [(paid, 620)]
+    assert env.view_order("anna", unpaid)["total"]["minor"] == 1_120
+    env.send_event("anna", unpaid, "receive_return", lines=[[1, 1]])
+    assert env.view_order("anna", unpaid)["total"]["minor"] == 1_120 - 310
 
 
 def test_work_is_limited_per_request(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
