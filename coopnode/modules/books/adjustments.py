@@ -152,8 +152,8 @@ def _list_agreed(order: OrderState, event_count: int, base: LedgerEntry) -> list
 
 
 def _as_advance(entry: LedgerEntry, rules: AdvanceRules) -> LedgerEntry:
-    """Return a charge with only the tax that is due on paying it early."""
-    if entry.tax_category == "S" and entry.country in rules.taxed_in:
+    """Return a charge with only the tax that is due on paying it early. A zero rate is due like any other."""
+    if entry.tax_category in ("S", "Z") and entry.country in rules.taxed_in:
         return entry
     untaxed = replace(entry, tax_category="", tax_percent="", country="", is_foreign=False, named_taxes=())
     return replace(untaxed, net_minor=entry.net_minor + entry.tax_minor, tax_minor=0)

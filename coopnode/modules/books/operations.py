@@ -258,11 +258,7 @@ def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerE
     elif request.format in ("sales", "zip"):
         # With the taxed advances, the list adds up to the tax return.
         entries = [
-            entry
-            for entry in entries
-            if entry.is_sale
-            or (entry.account is accounts.Account.ADVANCES and entry.tax_minor)
-            or (request.coop and entry.number)
+            entry for entry in entries if entry.is_sale or entry.is_taxed_advance or (request.coop and entry.number)
         ]
     return [entry for entry in books.period.select(entries) if request.currency in ("", entry.currency)]
 

@@ -102,7 +102,7 @@ def build_tables(
     booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
     supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
     sales = [entry for entry in supplies if entry.number]
-    taxed = [entry for entry in supplies if entry.number or entry.tax_minor]
+    taxed = [entry for entry in supplies if entry.number or entry.tax_minor or entry.is_taxed_advance]
     in_eu = [entry for entry in taxed if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
     oss = [entry for entry in in_eu if entry.tax_category == "S"]
     ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]

@@ -98,6 +98,11 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
         return self.net_minor + self.tax_minor + self.rounding_minor
 
     @property
+    def is_taxed_advance(self) -> bool:
+        """Whether it is a change in advance payments that belongs in the tax return, even at a rate of zero."""
+        return self.account is Account.ADVANCES and bool(self.tax_category)
+
+    @property
     def is_sale(self) -> bool:
         """Whether it is a document for a customer, or a customer's payment."""
         return self.account is Account.SALES

@@ -125,7 +125,21 @@ def test_norwegian_shop_asks_where_it_cannot_know(env: OrderEnvironment) -> None
     year = get_day(env, 0)[:4]
     assert (report(env, "tax", year), "without tax" in str(run(env, GetBookReport, period=year))) == ([], True)
     run(env, SetInvoiceSettings, advance_tax="payment")
-    assert [row[:3] for row in report(env, "taxed_advances", year)] == [("NO", "S", "25")]
+    assert [row[:3] for row in report(env, "taxed_advances", year)] == [("NO", "S", "25"), ("NO", "Z", "0")]
+
+
+def test_zero_rated_advance_is_in_the_return_of_its_payment_only(env: OrderEnvironment) -> None:
+    move_shop(env, "GB", "SW1A 1AA")
+    run(env, SetInvoiceSettings, vat_id="GB980780684")
+    run(env, AddListing, sku="oats", listing={"title": "Oats", "price_minor": 900, "currency": "USD", "tax_bp": 0})
+    order = run(env, CreateOrder, items=[{"sku": "oats", "quantity": 1}], is_paid=True, is_handed_over=False)["id"]
+    months = get_day(env, 0)[:7], get_day(env, 31)[:7]
+    env.net.clock.tick(31 * 24 * 60)
+    env.send_event("anna", order, "shipment")
+    env.send_event("anna", order, "invoice")
+    assert report(env, "tax", months[0]) == report(env, "taxed_advances", months[0]) == [("GB", "Z", "0", 900, 0)]
+    assert not any(row[3] for row in report(env, "tax", months[1]))
+    assert b"9.00" in run(env, ExportBooks, period=months[0], format="sales")["content"]
 
 
 def test_early_invoice_is_taxed_at_once_but_is_revenue_on_delivery(columbia: OrderEnvironment) -> None:
