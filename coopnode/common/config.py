@@ -100,7 +100,7 @@ class NodeConfig:
     language: str = SettingSection.GENERAL.define(
         "en",
         Message("Language"),
-        Message("Language of notifications to the operator."),
+        Message("Language of your notifications, and of invoices unless the buyer chose another."),
         editor=SettingEditor.TENANT,
         is_live=True,
         choices=tuple(LANGUAGES),

@@ -60,6 +60,14 @@ def suggest_currency(country: str) -> str:
     return codes[0] if len(codes) == 1 else ""
 
 
+def suggest_language(country: str) -> str:
+    """Return a country's most widely spoken official language if it has a translation, or else English."""
+    from babel.languages import get_official_languages
+
+    language = next(iter(get_official_languages(country, de_facto=True)), "")
+    return language if language in i18n.LANGUAGES else "en"
+
+
 def list_currencies() -> Choices:
     """Return the currencies that are legal tender somewhere, by code: ("EUR", "EUR – Euro")."""
     return [(code, f"{code} – {name}") for code, name in _list_currencies(i18n.get_locale())]

@@ -35,6 +35,13 @@ def create_shop(path: Path, country: str) -> NodeCli:
     return shop
 
 
+@pytest.mark.parametrize(("country", "language"), [("DE", "de"), ("FR", "fr"), ("CA", "en"), ("NL", "en")])
+def test_init_takes_the_countrys_language(tmp_path: Path, country: str, language: str) -> None:
+    shop = NodeCli(tmp_path)
+    shop.run_json("init", "--country", country)
+    assert shop.run_json("config", "get", "language")["language"] == language
+
+
 @pytest.fixture
 async def texan(tmp_path: Path) -> AsyncIterator[AdminSession]:
     coop = LocalCoop(tmp_path)

@@ -50,6 +50,7 @@ from coopnode.shop.invoices.models import (
     PaymentMeans,
     TaxBreakdown,
 )
+from coopnode.shop.orders.amendments.views import get_line_title
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
 from coopnode.shop.payments.status import DOOR, get_method_kind, get_shipped_ms, is_paid_in_person, iter_events
 from coopnode.shop.shipping.order_days import get_delivery_day
@@ -364,7 +365,7 @@ def _build_line(order: OrderState, index: int, quantity: Quantity) -> DocumentLi
     return DocumentLine(
         number=index + 1,
         sku=quoted["sku"],
-        title=quoted["title"],
+        title=get_line_title(order, index),
         quantity=Decimal(quantity),
         ordered=Decimal(order.lines[index].ordered),
         gtin=quoted.get("gtin", ""),

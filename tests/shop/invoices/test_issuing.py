@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -364,3 +365,13 @@ def test_unpaid_order_is_invoiced_without_an_iban(order_env: OrderEnvironment, a
     xml = export_document(order_env, "bert", order, "invoice")
     assert en16931_rules.find_violations(xml) == []
     assert all(f"<cbc:ID>{value}<" in xml for value in account.values())
+
+
+def test_deposit_is_in_the_language_of_the_invoice(order_env: OrderEnvironment) -> None:
+    context = order_env.net["anna"].context
+    context.config = dataclasses.replace(context.config, language="de")
+    listing = {"title": "Saft", "price_minor": 250, "currency": "EUR", "tax_bp": 1_900, "deposit_minor": 15}
+    order_env.net.run_operation("anna", rpc(AddListing), sku="juice", listing=listing)
+    order = order_env.buy(("juice", 1))
+    order_env.send_event("anna", order, "invoice")
+    assert ">Pfand: Saft<" in export_document(order_env, "bert", order, "invoice")

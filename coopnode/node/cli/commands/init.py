@@ -56,7 +56,7 @@ sheet_option = click.option(
     show_default=True,
     help="Have the router open a port for other members. With 'ask', the first `coopnode run` on a terminal asks.",
 )
-@click.option("--country", type=COUNTRY, help="Your shop's country, which sets defaults such as prices with tax.")
+@click.option("--country", type=COUNTRY, help="Your shop's country, which sets defaults such as language and tax.")
 @click.option("--currency", type=CURRENCY, help="Default currency (ISO 4217). Default: the country's, or else EUR.")
 @click.option(
     "--passphrase",
@@ -103,6 +103,7 @@ def init(
     settings = {field: value for field, value in fields.items() if value is not None}
     if country := settings.get("country"):
         settings["time_zone"] = regions.suggest_time_zone(country)
+        settings["language"] = regions.suggest_language(country)
         if not settings.setdefault("currency", regions.suggest_currency(country)):
             raise click.UsageError("This country has no single currency. Add --currency.")
     node = create_node(state.data_dir, key_passphrase, name=name, **settings)
@@ -116,6 +117,8 @@ def init(
         output.print_line("The keys are unencrypted. Run `coopnode key protect` to encrypt them with a passphrase.")
     if country and not settings["time_zone"]:
         output.print_line("Invoices are dated in UTC until you run `coopnode config set time_zone AREA/CITY`.")
+    if (language := settings.get("language", "en")) != "en":
+        output.print_line(f"Invoices are in '{language}'. For English, run `coopnode config set language en`.")
     output.print_line("Next: `coopnode coop create NAME`, or `coopnode coop join INVITATION`.")
 
 
