@@ -9,6 +9,7 @@ import pytest
 from lxml import html
 
 from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq
+from coopnode.node.inventory.rpc_schemas import AddListing
 from tests.support import order_environment
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
@@ -42,3 +43,15 @@ async def test_member_buys_a_quotes_products_again_at_todays_prices(market: Orde
         cookie = (await bert.post_form("/cart", add=item)).headers["Set-Cookie"].partition(";")[0]
         cart = await node.request("GET", "/cart", headers={"Cookie": f"{bert.cookie}; {cookie}"})
         assert "€25.00" in parse_page(cart).text
+
+
+async def test_canceled_items_are_not_bought_again(market: OrderEnvironment) -> None:
+    market.net.run_operation("anna", rpc(AddListing), sku="rye", listing=order_environment.FLOUR)
+    order = market.buy(("flour", 5), ("rye", 1))
+    market.send_event("anna", order, "accept")
+    market.send_event("anna", order, "cancel", lines=[[0, 2], [1, 1]])
+    async with serve_member(market.net, "bert") as node:
+        bert = await log_in_admin(node)
+        page = html.fromstring((await bert.get(f"{ORDERS}/{order}?side=buyer")).text)
+        items = page.xpath("//form[button='Buy again']/input[@name='add']/@value")
+        assert items == [f"{market.net['anna'].member_id.hex()}:3:flour"]
