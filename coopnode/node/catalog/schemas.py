@@ -152,6 +152,10 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     base_quantity: Annotated[int | None, describe_field("The number of units that all prices refer to.")] = None
     quantity_step: Annotated[int | str | None, describe_field('Sold in multiples of this, such as "0.25".')] = None
     regular_price_minor: Annotated[int | None, describe_field("The price before a sale, if it is higher.")] = None
+    before_sale: Annotated[
+        tuple[tuple[int, int], ...],
+        describe_field("During a sale, the (minimum quantity, price) that discounts come off. Not for display."),
+    ] = ()
     deposit_minor: Annotated[int | None, describe_field("Refundable deposit for each unit of sale.")] = None
     weight_tolerance_bp: Annotated[
         int | None, describe_field("Set for goods billed by final weight: how far it may exceed the ordered quantity.")

@@ -108,20 +108,24 @@ def _parse_percent_change(text: str) -> Decimal:
     return 1 + percent / 100
 
 
-def _check_not_on_sale(listing: ListingRecord) -> None:
+def _prepare_repricing(listing: ListingRecord) -> ListingRecord:
+    """Return a listing without the imported sale that a new price ends. Raises InvalidInputError for other sales."""
     if "regular_price_minor" in listing:
         raise InvalidInputError("It is on sale. Open the product to change its prices.")
+    regular = listing.copy()
+    regular.pop("before_sale", None)
+    return regular
 
 
 def _set_price(listing: ListingRecord, price: ListingRecord) -> ListingRecord:
-    _check_not_on_sale(listing)
+    listing = _prepare_repricing(listing)
     operations.check_price_tiers(listing | price)
     return listing | price
 
 
 def _scale_prices(listing: ListingRecord, factor: Decimal) -> ListingRecord:
     """Multiply the price and the price tiers, rounding half up to the currency's minor unit."""
-    _check_not_on_sale(listing)
+    listing = _prepare_repricing(listing)
     if "price_minor" not in listing:
         raise InvalidInputError("It has no price to change.")
 

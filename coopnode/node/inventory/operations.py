@@ -18,7 +18,7 @@ from coopnode.node.catalog.schemas import ListingPriceSchema
 from coopnode.node.catalog.unit_prices import describe_sale_unit, format_listing_price
 from coopnode.node.inventory import product_states
 from coopnode.node.inventory import rpc_schemas as schemas
-from coopnode.node.inventory.price_schedules import REGULAR_PRICE, add_net_default, get_amount, get_price, replace_price
+from coopnode.node.inventory.price_schedules import SALE_FIELDS, add_net_default, get_amount, get_price, replace_price
 from coopnode.node.inventory.stock_changes import REFERENCE_BYTES, queue_changes
 from coopnode.node.inventory.stock_input import format_quantity
 from coopnode.node.state import own_records, stock_ledger
@@ -126,8 +126,8 @@ def check_price_tiers(listing: ListingRecord) -> None:
 
 
 def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:
-    """Return the listing without its crossed-out price if it has a new price, which becomes the regular one."""
-    if REGULAR_PRICE not in listing:
+    """Return the listing without its prices before a sale if it has a new price, which becomes the regular one."""
+    if SALE_FIELDS.isdisjoint(listing):
         return listing
     saved = _find_listing(tx, context, key)
     if saved and get_amount(unpack(saved)) == get_amount(listing):

@@ -1,6 +1,6 @@
 """Dated prices: which of a product's prices applies at a given time.
 
-The catalog holds only the price that applies now. The regular price and the periods stay on the seller's node.
+The catalog holds the price that applies now and, during a sale, those before it. The periods stay on the seller's node.
 """
 
 from __future__ import annotations
@@ -19,6 +19,9 @@ PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_include
 
 REGULAR_PRICE = "regular_price_minor"
 """The listing field that buyers see crossed out during a sale. It is derived, and not part of any stored price."""
+BEFORE_SALE = "before_sale"
+"""The listing field with the prices that customers' percentages come off during a sale. It is derived too."""
+SALE_FIELDS = frozenset({REGULAR_PRICE, BEFORE_SALE})
 PRICE_DEFAULTS: Json = {"tax_included": True, "base_quantity": 1}
 """What a listing means if it lacks these fields."""
 
@@ -71,7 +74,7 @@ def get_price(listing: Json) -> Json:
 def replace_price(listing: Json, price: Json) -> Json:
     """Return the listing with another price, or without one if *price* is empty."""
     return {
-        name: value for name, value in listing.items() if name not in PRICE_FIELDS and name != REGULAR_PRICE
+        name: value for name, value in listing.items() if name not in PRICE_FIELDS and name not in SALE_FIELDS
     } | price
 
 
@@ -92,7 +95,8 @@ def select_price(regular: Json, periods: Iterable[PricePeriod], now_ms: int) -> 
             # A sale must not make large quantities dearer.
             tiers = [tier for tier in price.get("price_tiers", ()) if tier[1] < period.price["price_minor"]]
             announced = {REGULAR_PRICE: price["price_minor"]} if period.is_announced else {}
-            price = ({"price_tiers": tiers} if tiers else {}) | period.price | announced
+            before = price.get(BEFORE_SALE) or [[1, price["price_minor"]], *price.get("price_tiers", ())]
+            price = ({"price_tiers": tiers} if tiers else {}) | period.price | announced | {BEFORE_SALE: before}
     return price
 
 

@@ -42,6 +42,8 @@ class DiscountBuyer(Struct, frozen=True):
     """Returns whether other members have attested that the buyer meets a membership criterion."""
     reciprocal_bp: int
     """Store-wide discount that the buyer grants the seller."""
+    rules_version: int
+    """That of the co-op, so that the buyer's node expects the price that the seller quotes."""
 
 
 class DiscountedPrice(Struct, frozen=True):
@@ -61,7 +63,7 @@ def get_storewide_discount_bp(
     The result caps the reciprocal discount that the seller can get from that member. Rules limited to some listings or
     to a minimum quantity are ignored. The seller's own reciprocal rules count at their full rate.
     """
-    buyer = DiscountBuyer(member_id, meets_criterion, BASIS_POINTS)
+    buyer = DiscountBuyer(member_id, meets_criterion, BASIS_POINTS, rules_version=1)  # All versions agree on rates.
     return max(
         (get_discount_bp(rule, buyer) for rule in rules if _is_storewide(rule, now_ms) and matches_buyer(rule, buyer)),
         default=0,
@@ -78,13 +80,15 @@ def calculate_price(
 ) -> DiscountedPrice:
     """Return the unit price that a member pays for `quantity` after the best discount. The listing must have a price.
 
-    A percentage is taken off the list price, or off the volume price if the rule sets `applies_to_tiers`.
+    A percentage is taken off the list price, or off the volume price if the rule sets `applies_to_tiers`. From rules
+    version 2 on, those are the prices before a sale.
     """
-    list_price_minor = tier_price_minor = listing["price_minor"]
-    for min_quantity, price_minor in listing.get("price_tiers", ()):
-        if quantity >= min_quantity:
-            tier_price_minor = price_minor
-    best = DiscountedPrice(tier_price_minor)
+    prices = [[1, listing["price_minor"]], *listing.get("price_tiers", ())]
+    best = DiscountedPrice(_get_tier_price(prices, quantity))
+    if buyer.rules_version >= 2:
+        prices = listing.get("before_sale", prices)
+    list_price_minor = prices[0][1]
+    tier_price_minor = _get_tier_price(prices, quantity)
     for rule in sorted(rules, key=lambda candidate: str(candidate["name"])):
         if not matches_buyer(rule, buyer) or not matches_listing(rule, sku, listing):
             continue
@@ -102,6 +106,11 @@ def calculate_price(
         if unit_price_minor < best.unit_price_minor:
             best = DiscountedPrice(unit_price_minor, rule["name"])
     return best
+
+
+def _get_tier_price(prices: list[list[int]], quantity: Quantity) -> int:
+    """Return the last of the (minimum quantity, price) rows that a quantity reaches, or else the first."""
+    return next((minor for min_quantity, minor in reversed(prices) if quantity >= min_quantity), prices[0][1])
 
 
 def get_discount_bp(rule: DiscountRule, buyer: DiscountBuyer) -> int:

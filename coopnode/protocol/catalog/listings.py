@@ -16,6 +16,7 @@ class ListingDetails(TypedDict, total=False):
     allergens: list[str]
     attributes: dict[str, str]
     base_quantity: int
+    before_sale: list[list[int]]
     brand: str
     category: list[str]
     deposit_minor: int

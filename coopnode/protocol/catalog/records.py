@@ -270,6 +270,13 @@ _PRICE_TIERS = validation.array(
     1,
     16,
 )
+_PRICES_BEFORE_SALE = validation.array(
+    validation.tuple_of(
+        ("quantity", validation.integer(1, 10**9)), ("price_minor", validation.integer(0, limits.MAX_PRICE_MINOR))
+    ),
+    1,
+    17,
+)
 _WEIGHT_RATES = validation.array(
     validation.tuple_of(
         ("weight_g", validation.integer(1, 10**9)), ("fee_minor", validation.integer(0, limits.MAX_PRICE_MINOR))
@@ -301,6 +308,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "allergens": _ALLERGENS,
     "attributes": _ATTRIBUTES,
     "base_quantity": _COUNT,
+    "before_sale": _PRICES_BEFORE_SALE,
     "brand": _LABEL,
     "category": validation.array(_LABEL, 1, 8),
     "currency": validate_currency,

@@ -242,9 +242,9 @@ class SellerTerms:
 
         *member_id* may also be the key of a company, which gets only its contract prices.
         """
-        if len(member_id) != MEMBER_ID_BYTES:
-            return DiscountBuyer(member_id, lambda _: False, 0)
         state = self._context.require_state()
+        if len(member_id) != MEMBER_ID_BYTES:
+            return DiscountBuyer(member_id, lambda _: False, 0, state.rules_version)
         now_ms = self.now_ms
         if member_id == self.member_id or not state.is_member(member_id):
             return None
@@ -255,7 +255,10 @@ class SellerTerms:
             now_ms,
         )
         return DiscountBuyer(
-            member_id, lambda criterion: state.meets_criterion(member_id, criterion, now_ms), reciprocal_bp
+            member_id,
+            lambda criterion: state.meets_criterion(member_id, criterion, now_ms),
+            reciprocal_bp,
+            state.rules_version,
         )
 
     @cached_property

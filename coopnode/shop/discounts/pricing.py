@@ -95,6 +95,7 @@ class CustomerPrices:
             return listing
         record = to_priced_record(listing)
         tier_starts = {1, *(quantity for quantity, _ in listing.get("price_tiers", ()))}
+        tier_starts.update(quantity for quantity, _ in listing.get("before_sale", ()))
         tier_starts.update(rule.get("min_quantity", 1) for rule in rules)
         prices = [
             (quantity, discounts.calculate_price(rules, buyer, listing["sku"], record, quantity, self._now_ms))

@@ -118,6 +118,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "tags": array_of(1, 32, SHORT_TEXT),
             "base_quantity": integer(1, 10**9),
             "deposit_minor": integer(0, 10**15),
+            "before_sale": array_of(1, 17, pair_of(integer(1, 10**9), integer(0, 10**15))),
             "regular_price_minor": integer(0, 10**15),
             "exemption_reason": text_field(1, 500),
             "quantity_step": decimal(1, 10**9, 3),

@@ -36,7 +36,7 @@ async def read_all_pages(shop: ApiShop, collection: str, query: str = "") -> lis
 
 
 def test_api_knows_every_listing_field() -> None:
-    set_otherwise = {"images", "image_alts", "regular_price_minor"}
+    set_otherwise = {"images", "image_alts", "regular_price_minor", "before_sale"}
     assert {*schemas.ListingFields.__struct_fields__, *set_otherwise} == {"title", *records._LISTING_OPTIONAL}
 
 

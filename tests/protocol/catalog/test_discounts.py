@@ -28,7 +28,7 @@ def make_rule(**changes: Any) -> dict[str, Any]:
 
 
 def compute_price(*rules: dict[str, Any], quantity: int = 1, gives_bp: int = 0, now_ms: int = 5) -> DiscountedPrice:
-    buyer = DiscountBuyer(ANNA, lambda criterion: criterion == "local", gives_bp)
+    buyer = DiscountBuyer(ANNA, lambda criterion: criterion == "local", gives_bp, 2)
     return discounts.calculate_price(rules, buyer, "loaf", LISTING, quantity, now_ms)
 
 
@@ -72,6 +72,15 @@ def test_percentage_stacks_on_price_tiers_only_if_enabled() -> None:
     assert compute_price(make_rule(discount_bp=500, applies_to_tiers=True), quantity=10) == DiscountedPrice(
         855, "members"
     )
+
+
+@pytest.mark.parametrize(("rules_version", "prices"), [(1, [765, 765, 765]), (2, [850, 850, 810])])
+def test_percentage_comes_off_a_sale_price_only_under_version_1(rules_version: int, prices: list[int]) -> None:
+    listing: ListingRecord = {"price_minor": 850, "currency": "EUR", "before_sale": [[1, 1_000], [10, 900]]}
+    buyer = DiscountBuyer(ANNA, lambda _: False, 0, rules_version)
+    rules = [make_rule(applies_to_tiers=True)]
+    results = [discounts.calculate_price(rules, buyer, "loaf", listing, quantity, 5) for quantity in (0, 9, 10)]
+    assert [result.unit_price_minor for result in results] == prices
 
 
 def test_mutual_discount_is_capped_by_what_the_buyer_grants() -> None:

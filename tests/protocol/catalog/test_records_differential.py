@@ -121,6 +121,10 @@ def is_price_tiers(value: Any) -> bool:
     return is_list_of(value, 16, is_tier) and [tier[0] for tier in value] == sorted({tier[0] for tier in value})
 
 
+def is_price_before_sale(row: Any) -> bool:
+    return type(row) is list and len(row) == 2 and is_integer(row[0], 1, 10**9) and is_integer(row[1], 0, 10**15)
+
+
 ALLERGEN_NAMES = (
     "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs"
 )
@@ -153,6 +157,7 @@ RULES: dict[str, Any] = {
     "price_tiers": is_price_tiers,
     "tags": lambda value: is_list_of(value, 32, is_short_text),
     "base_quantity": lambda value: is_integer(value, 1, 10**9),
+    "before_sale": lambda value: is_list_of(value, 17, is_price_before_sale),
     "regular_price_minor": lambda value: is_integer(value, 0, 10**15),
     "deposit_minor": lambda value: is_integer(value, 0, 10**15),
     "exemption_reason": lambda value: is_text(value, 1, 500),
@@ -228,6 +233,7 @@ VALID_LISTING: dict[str, Any] = {
     "weight_g": 0,
     "base_quantity": 100,
     "deposit_minor": 25,
+    "before_sale": [[1, 900], [10, 800]],
     "regular_price_minor": 900,
     "exemption_reason": "Care",
     "quantity_step": "0.25",

@@ -275,7 +275,7 @@ def test_sale_keeps_the_regular_price_and_its_tiers(env: OrderEnvironment) -> No
     regular = FLOUR | {"price_tiers": [[10, 220]]}
     run(env, AddListing, sku="flour", listing=regular)
     run(env, SetSalePrice, sku="flour", price="2", last_day="2999-01-01")
-    on_sale = FLOUR | {"price_minor": 200, "regular_price_minor": 250}
+    on_sale = FLOUR | {"price_minor": 200, "regular_price_minor": 250, "before_sale": [[1, 250], [10, 220]]}
     [variant] = run(env, GetProductVariants, sku="flour")["variants"]
     run(env, SaveProduct, variants=[{name: variant[name] for name in ("sku", "listing", "sale")}])
     assert run(env, GetInventoryItem, sku="flour")["listing"] == on_sale

@@ -95,6 +95,7 @@ const RECORD_SCHEMAS = {
       tags: array(1, 32, text(1, 100)),
       base_quantity: integer(1, 10 ** 9),
       deposit_minor: integer(0, MAX_AMOUNT),
+      before_sale: array(1, 17, pairOf(integer(1, 10 ** 9), integer(0, MAX_AMOUNT))),
       regular_price_minor: integer(0, MAX_AMOUNT),
       exemption_reason: text(1, 500),
       quantity_step: decimal(1, 10 ** 9, 3),

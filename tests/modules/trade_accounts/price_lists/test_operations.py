@@ -24,6 +24,7 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     SetPriceListCustomers,
 )
 from coopnode.modules.trade_accounts.rpc_schemas import DecideCustomerMove
+from coopnode.node.inventory.rpc_schemas import SetSalePrice
 from coopnode.node.p2p.messaging import outbox
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -83,6 +84,17 @@ def count_rows(env: OrderEnvironment, node: str, table: str) -> int:
 def get_credentials(company: CompanyEnvironment, moves: int = 0) -> CompanyCredentials:
     credentials = company_keys.load_credentials(company.shop.net["bert"].context, company.company)
     return replace(credentials, sequence=credentials.sequence + moves)
+
+
+@pytest.mark.parametrize(("rules_version", "sale", "price_minor"), [(2, "2", 200), (2, "2.40", 225), (1, "2", 180)])
+def test_customer_gets_the_lower_of_sale_and_percentage(
+    env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, rules_version: int, sale: str, price_minor: int
+) -> None:
+    state = env.net["anna"].context.require_state()
+    monkeypatch.setattr(type(state), "rules_version", property(lambda _: rules_version))
+    import_list(env, PriceLine(discount_bp=1_000))
+    env.net.run_operation("anna", rpc(SetSalePrice), sku="flour", price=sale)
+    assert (show(env)["price"]["minor"], charge(env)) == (price_minor, price_minor)
 
 
 def test_display_and_quote_follow_tiers_and_dates(env: OrderEnvironment) -> None:
