@@ -442,6 +442,24 @@ def test_seller_who_is_back_before_the_cutoff_gets_the_order_then(site: Site) ->
     assert site.count_checkouts() == 2
 
 
+def test_open_seller_does_not_wait_for_a_closed_one(site: Site) -> None:
+    net = site.shop.net
+    net.run_operation("bert", rpc(AddListing), sku="flour", listing=FLOUR)
+    user = site.company.call(get_user, CLARA)
+    limit = PriceLimit(500, "EUR", "pick-up")
+    drafts = [checkout.SellerOrderDraft(net[name].member_id, (("flour", 2),), limit) for name in ("anna", "bert")]
+    site.company.act(checkout.check_out, "x" * 28, drafts, CUSTOMER | {"email": CLARA}, {})
+    site.company.call(order_history.add_checkouts, user, ["x" * 28])
+    site.user_id = user.user_id
+    site.repeat(site.shop.list_orders("anna")["orders"][0]["id"])
+    net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-29", last_day="2027-03-29")
+    counts = []
+    for moment in ("2027-03-28 12:00Z", "2027-03-29 14:00Z", "2027-03-30 06:00Z"):
+        site.run_at(moment)
+        counts.append([len(site.shop.list_orders(name)["orders"]) for name in ("anna", "bert")])
+    assert counts == [[1, 1], [1, 2], [2, 2]]
+
+
 @pytest.mark.parametrize("event", ["pause", "longer holiday", "site offline"])
 def test_postponed_order_is_given_up(site: Site, event: str) -> None:
     close_on_the_order_date(site)
