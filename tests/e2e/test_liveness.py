@@ -29,7 +29,7 @@ def test_joiner_who_never_starts_does_not_block_the_next(start_shop: StartShop, 
     cora = start_shop("cora")
     cora.rpc("coop.join", invitation=invitation)
     wait_until(lambda: cora.rpc("status")["is_member"], "cora to be admitted")
-    assert "Cannot be tellers until their nodes run: " in anna.cli("coop", "tellers")
+    assert "Cannot be tellers until their nodes run and support the current rules: " in anna.cli("coop", "tellers")
 
 
 def _is_offered_a_call(shop: ShopProcess) -> bool:

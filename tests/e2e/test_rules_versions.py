@@ -70,7 +70,9 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     wait_for_versions(anna, bert=SUPPORTED_VERSION, cora=SUPPORTED_VERSION)
     assert anna.get("/api/v1/policy/stalls")["value"] == 1
     for change in ("custom_levy=1", "stalls=3", f"rules_version={NEXT_RULES}"):
-        assert "Still to upgrade: bert, cora." in anna.try_cli("vote", "propose", "Early", "--set", change).stderr
+        error = anna.try_cli("vote", "propose", "Early", "--set", change).stderr
+        assert "Still to upgrade: bert, cora." in error
+        assert "does not count yet while decisions wait" in error
 
     install(cora, next_source)
     wait_for_versions(anna, bert=SUPPORTED_VERSION, cora=NEXT_RULES)

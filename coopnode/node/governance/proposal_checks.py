@@ -79,7 +79,7 @@ def check_rules_version(state: CoopState, effect: Effect, get_name: labels.NameR
         return
     raise InvalidInputError(
         "This needs rules version {version}. Still to upgrade: {names}. Once two thirds of the voting members have "
-        "upgraded, propose to set rules_version to {version}.",
+        "upgraded, propose to set rules_version to {version}. An upgrade does not count yet while decisions wait.",
         version=version,
         names=", ".join(sorted(map(get_name, versions.list_outdated_members(state, version)))) or Message("none"),
     )

@@ -206,7 +206,7 @@ def show_tellers(state: CliContext) -> None:
     )
     if (tellers := liveness.tellers) is not None:
         for label, members in (
-            ("Cannot be tellers until their nodes run", tellers.unready),
+            ("Cannot be tellers until their nodes run and support the current rules", tellers.unready),
             ("On standby after an absence, which an election of tellers ends", tellers.standby),
             ("Declined to be tellers", tellers.declined),
         ):

@@ -41,7 +41,7 @@ class TellerAvailability(Struct, frozen=True):
     silence_ms: int
     """How long a teller must be silent to be replaced automatically, which takes a quorum of the others."""
     unready: list[NamedMember]
-    """Voting members who cannot be tellers, because their node is not known to run."""
+    """Voting members who cannot be tellers, because their node is not known to run or lacks the current rules."""
     standby: list[NamedMember]
     """Members who are back from an absence, and are tellers only where the others can do without them."""
     declined: list[NamedMember]
