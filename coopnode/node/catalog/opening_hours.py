@@ -40,6 +40,10 @@ _MONTH_FIRST = re.compile(rf"{_MONTH} {_DAY_OF_MONTH}(?:{_UNTIL}(?:{_MONTH} )?{_
 _DAY_FIRST = re.compile(rf"(?:{_DAY_OF_MONTH}(?: {_MONTH})?{_UNTIL})?{_DAY_OF_MONTH} {_MONTH}:? (\w.*)")
 _FRENCH_TUESDAY = re.compile(rf"\bmar(?= {_SPAN.pattern})", re.IGNORECASE)
 """Followed by hours, which would otherwise be read as days in March."""
+_DATED_RULE = re.compile(rf"(?:{'|'.join(MONTHS)}) \d\d(?!:)")
+_COMPLETE_RULE = re.compile(r"(?::\d\d|\boff)$")
+_WORD_BEFORE_HOURS = re.compile(r"(?<![\w-])(?P<word>[A-Za-z]{3,})\.? ?\d\d:\d\d")
+"""Not the end of a range of months, as in "Jun-Aug 09:00-17:00"."""
 _NOON = 12
 VALID_YEARS = range(2000, 3000)
 """Years accepted for a departure time."""
@@ -48,7 +52,7 @@ VALID_YEARS = range(2000, 3000)
 def parse_opening_hours(text: str) -> str:
     """Convert opening hours to OpenStreetMap syntax: "Mon-Fri 8-18" becomes "Mo-Fr 08:00-18:00".
 
-    Rules are separated by semicolons. One may start with a date or a period: "25-28 December closed".
+    Rules are separated by semicolons or commas. One may start with a date or a period: "25-28 December closed".
     Raises InvalidInputError if they cannot be parsed.
     """
     from opening_hours import validate  # a large library
@@ -56,9 +60,12 @@ def parse_opening_hours(text: str) -> str:
     plain = " ".join(text.replace("\n", "; ").split()).strip("; ")
     if i18n.get_locale() == "fr":
         plain = _FRENCH_TUESDAY.sub("mardi", plain)
+    plain = _separate_dates(plain)
+    if validate(plain):
+        return plain
     # "Dec 20-23" would be valid as hours, so dates come first.
-    for candidate in (plain, "; ".join(map(_normalize_rule, plain.split(";"))), _normalize_hours(plain)):
-        if validate(candidate):
+    for candidate in ("; ".join(map(_normalize_rule, plain.split(";"))), _normalize_hours(plain)):
+        if validate(candidate) and not _has_misread_date(candidate):
             return candidate
     raise InvalidInputError("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Dec 24 08:00-12:00.")
 
@@ -106,6 +113,26 @@ def _lookup_time_zone(lat_e2: int, lon_e2: int) -> ZoneInfo | None:
     except (ZoneInfoNotFoundError, ValueError):
         return None
     return tzinfo if isinstance(tzinfo, ZoneInfo) else None
+
+
+def _separate_dates(text: str) -> str:
+    """Replace each comma between a complete rule and one with a date by a semicolon.
+
+    In OpenStreetMap syntax, hours after a comma would add to the usual ones instead of replacing them.
+    """
+    separated, *parts = text.split(",")
+    for part in parts:
+        previous = _normalize_rule(separated.rpartition(";")[2])
+        has_date = _DATED_RULE.match(_normalize_rule(part.partition(";")[0]))
+        separated += (";" if has_date and _COMPLETE_RULE.search(previous) else ",") + part
+    return separated
+
+
+def _has_misread_date(hours: str) -> bool:
+    """Return whether days of a month may have become hours, as in "dec 20:00-23:00 off"."""
+    if re.search(r"\d, ?[\d:-]+ off", hours):  # "9-17, 10.12-23.12 closed"
+        return True
+    return any(_find_month(match["word"].lower()) for match in _WORD_BEFORE_HOURS.finditer(hours))
 
 
 def _normalize_rule(text: str) -> str:

@@ -32,6 +32,10 @@ LUCERNE = SearchLocation(470_500_000, 83_000_000)
         ("en", "Tu-Sa 9-17; Dec 24 9-13; Dec 25-28 off", "Tu-Sa 09:00-17:00; Dec 24 09:00-13:00; Dec 25-Dec 28 off"),
         ("en", "Mon 9-17; December 24th to January 2nd closed", "Mo 09:00-17:00; Dec 24-Jan 02 off"),
         ("en", "Mon 9-17; Dec 20-23 closed", "Mo 09:00-17:00; Dec 20-Dec 23 off"),
+        ("en", "Mon-Fri 9-17, Dec 20-23 closed", "Mo-Fr 09:00-17:00; Dec 20-Dec 23 off"),
+        ("en", "Mon 9-12, 2pm-5pm, Dec 24 9-11, 13-14", "Mo 09:00-12:00, 14:00-17:00; Dec 24 09:00-11:00, 13:00-14:00"),
+        ("en", "Mo 09:00-17:00, Dec 24 09:00-12:00", "Mo 09:00-17:00; Dec 24 09:00-12:00"),
+        ("de", "Mo 9-17 Uhr, So zu, 20.-23. Dezember zu", "Mo 09:00-17:00; Su off; Dec 20-Dec 23 off"),
         ("fr", "mar 9 - 12", "Tu 09:00-12:00"),
         ("en", "Mon 9-17; 1 March 9 am to 1 pm", "Mo 09:00-17:00; Mar 01 09:00-13:00"),
         ("de", "Di-Sa 9-17; 27.-31. Dezember geschlossen", "Tu-Sa 09:00-17:00; Dec 27-Dec 31 off"),
@@ -54,7 +58,19 @@ def test_di_is_tuesday_in_german_and_sunday_in_french() -> None:
     assert parsed == ["Tu 09:00-12:00", "Su 09:00-12:00"]
 
 
-@pytest.mark.parametrize("text", ["", "whenever", "8-18 Mo 99-100", "Mo 9-17; 24 jui closed", "Mo 9-17; Dec 32 off"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "whenever",
+        "8-18 Mo 99-100",
+        "Mo 9-17; 24 jui closed",
+        "Mo 9-17; Dec 32 off",
+        "Mo 9-17 Dec 20-23 closed",
+        "Mo 9-17, closed Dec 20-23",
+        "Mo 9-17, 10.12-23.12 closed",
+    ],
+)
 def test_invalid_hours_error_shows_example(text: str) -> None:
     with pytest.raises(InvalidInputError, match="in this form: Mo-Fr"):
         opening_hours.parse_opening_hours(text)
