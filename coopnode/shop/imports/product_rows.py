@@ -72,6 +72,7 @@ _NAMED_ALLERGEN = re.compile(
 """Cereals and nuts must be declared by name, but `allergens` has only their groups, so an attribute keeps the cell."""
 _MAX_CACHE_ENTRIES = 20_000
 _STATUS_FIELDS = frozenset({"published", "archived"})
+_DISCONTINUED = re.compile("discontinued", re.IGNORECASE)
 _STOCK_TERMS = frozenset({"available", "tracked", "backorder", "location"})
 _LISTING_FIELDS = {
     "pack": "pack_milli",
@@ -169,9 +170,7 @@ class ProductRowParser:
             for name, pattern, reason in self._withdrawals:
                 if pattern.fullmatch(row.get(name)):
                     return row.to_withdrawn_row(sku, reason)
-            if not _STATUS_FIELDS.isdisjoint(row.cells) and (
-                self._parse_flag(row, "published") is False or self._parse_flag(row, "archived")
-            ):
+            if not _STATUS_FIELDS.isdisjoint(row.cells) and self._is_off_sale(row):
                 return row.to_withdrawn_row(sku, NOT_PUBLISHED)
             return self._parse_listing(row, sku)
         except ParseError as error:
@@ -179,6 +178,18 @@ class ProductRowParser:
             if "price_column" in row.cells and cause.values.get("column") == self._names["price"].casefold():
                 cause = Message("{column}: {reason}", column=row.get("price_column"), reason=cause.values["reason"])
             return row.to_bad_row(cause)
+
+    def _is_off_sale(self, row: TableRow) -> bool:
+        """Return whether a row's status withdraws its product. A discontinued one sells until none is left."""
+        marks = []
+        if self._parse_flag(row, "published") is False:
+            marks.append(row.get("published"))
+        if self._parse_flag(row, "archived"):
+            marks.append(self._names.get("archived", ""))
+        if marks and all(map(_DISCONTINUED.search, marks)):
+            with suppress(ParseError):
+                return not any(level.quantity_milli for level in self._parse_stock(row))
+        return bool(marks)
 
     def _describe_layout_row(self, row: TableRow) -> Message | None:
         """Recognize the rows that people add for readers: headings, repeated headers and totals."""

@@ -452,3 +452,20 @@ def test_marked_products_are_grouped_by_their_style(tmp_path: Path, extension: s
     assert [group.numbers for group in groups] == [[3, 4], [6], [8]]
     assert "struck through" in str(groups[2].example.cause)
     assert grid.correct({"step": "skip", "cause": groups[0].example.cause_key}).counts == {"ready": 12, "doubtful": 2}
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "quantity", "outcome"),
+    [
+        ("Discontinued", "yes", "3", {"ready": 1}),
+        ("Status", "Discontinued", "3", {"ready": 1}),
+        ("Discontinued", "yes", "0", {"skipped": 1}),
+        ("Discontinued", "yes", "", {"skipped": 1}),
+        ("Archived", "yes", "3", {"skipped": 1}),
+    ],
+)
+def test_discontinued_product_sells_until_none_is_left(
+    tmp_path: Path, column: str, cell: str, quantity: str, outcome: dict[str, int]
+) -> None:
+    content = f"SKU,Name,Price,Quantity,{column}\ntea,Tea,2,{quantity},{cell}\n"
+    assert upload(tmp_path, content.encode()).correct({}).counts == outcome
