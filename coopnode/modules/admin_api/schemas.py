@@ -22,6 +22,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkStep
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
 from coopnode.shop.orders.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
+from coopnode.shop.payments.schemas import ManualMethod
 from coopnode.shop.webhooks.schemas import AdminOrder
 
 MAX_STOCK_CHANGES = 1_000
@@ -428,7 +429,7 @@ class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fie
 
 
 class NewOrderInput(AdminInput, frozen=True, kw_only=True):
-    """An order that a customer has given you directly. It is refused unless it can be supplied in full."""
+    """An order that a customer has given you directly. Short stock refuses it, unless it is a back order."""
 
     items: Annotated[list[NewOrderItem], Meta(min_length=1, max_length=1_000)]
     customer: CustomerDetails = field(default_factory=CustomerDetails)
@@ -441,6 +442,14 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     purchase_order_number: Annotated[str, describe_field("The customer's order or job number.")] = ""
     is_paid: Annotated[bool, describe_field("Record the payment too. Needs payments:write.")] = False
     is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
+    paid_by: Annotated[ManualMethod, describe_field("How they paid, with `is_paid`.")] = ""
+    note: Annotated[str, describe_field("The customer's wishes, for the packer and the driver.")] = ""
+    account: Annotated[str, describe_field("A company whose trade account applies.")] = ""
+    discount: Annotated[str, describe_field("Such as 3.00 or 10%. Needs customer_prices:write.")] = ""
+    certificate: Annotated[str, describe_field("The number of a tax exemption certificate.")] = ""
+    exempt_tax: Annotated[str, describe_field("The one tax that it covers.")] = ""
+    correct_stock: Annotated[bool, describe_field("Raise the stock if it is too low. Needs stock:write.")] = False
+    is_backorder: Annotated[bool, describe_field("Owe what the stock lacks. Needs stock:write.")] = False
     occurred_at_ms: _OccurredAt = None
 
 

@@ -12,7 +12,7 @@ placed before or after a count.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from enum import StrEnum
 
 from msgspec import Struct, field
@@ -136,16 +136,6 @@ def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_
             )
         total_milli += if_earlier_milli if 0 < row.occurred_at_ms <= at_ms else row.delta_milli
     return total_milli
-
-
-def record_deficits(tx: Transaction, context: NodeContext, deficits_milli: Mapping[str, int]) -> None:
-    """Record how much of these sold-out products, by SKU, was sold without being there. The caller publishes."""
-    cause = StockCause(StockReason.ADJUSTMENT)
-    edits = [
-        StockEdit(sku, 0, 0, cause, [StockMovement(records.make_stock_key(sku), -milli)], deficit_milli=milli)
-        for sku, milli in deficits_milli.items()
-    ]
-    queue_edits(tx, context, edits)
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:

@@ -39,7 +39,7 @@ from coopnode.shop.discounts import codes
 from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import OrderTable, ReservationRow
-from coopnode.shop.payments.status import iter_events
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 from coopnode.shop.shipping import delivery_days
 
 RESERVATION_TTL_MS = 20 * 60 * 1000
@@ -49,6 +49,8 @@ RESERVATION_COOLDOWN_MS = 24 * 3600 * 1000
 GUEST_REQUESTER = b"guests"
 """Guests cannot be told apart, so they count as one requester."""
 MAX_TIME_MS = 2**53
+MAX_TRACED_MOVEMENTS = 50
+"""How far to look back for a back order that has taken reserved goods."""
 DEFAULT_LOCATION = ""
 """The stock location that fulfills orders."""
 
@@ -67,7 +69,29 @@ def get_available_quantity(
         if terms.is_own
         else 0
     )
-    return decode_decimal(Decimal(max(0, stock["quantity_milli"] - reserved_milli)) / 1_000)
+    available_milli = max(0, stock["quantity_milli"] - reserved_milli)
+    own_milli = _get_own_reservation_milli(tx, context, thread_id, sku) if terms.is_own and thread_id else 0
+    if available_milli < own_milli:  # A back order has no claim to goods that were reserved before it.
+        unreserved_milli = _undo_staff_sales(tx, sku, stock["quantity_milli"]) - reserved_milli
+        available_milli = max(available_milli, min(own_milli, unreserved_milli))
+    return decode_decimal(Decimal(available_milli) / 1_000)
+
+
+def _get_own_reservation_milli(tx: Transaction, context: NodeContext, thread_id: bytes, sku: str) -> int:
+    rows = tx.table(OrderTable).list_reservations(thread_id)
+    return sum(row.quantity_milli for row in rows if row.sku == sku and row.expires_at_ms > context.env.now_ms())
+
+
+def _undo_staff_sales(tx: Transaction, sku: str, quantity_milli: int) -> int:
+    """Return a product's stock without the orders that staff have entered since its last count or loss."""
+    free_milli = quantity_milli - stock_ledger.load_deficit(tx, sku, quantity_milli)
+    for row in tx.stock_movements.list_latest(sku, MAX_TRACED_MOVEMENTS):
+        if row.reference and (order := reduce_thread(load_thread(tx, row.reference))):
+            if is_entered_by_seller(order):
+                free_milli -= row.delta_milli
+        elif row.reason in stock_ledger.ABSOLUTE_REASONS or row.delta_milli < 0:
+            break
+    return free_milli
 
 
 def reserve_for_quote(
@@ -252,7 +276,9 @@ def sync_order_stock(
             deficit_milli = stock_ledger.load_deficit(tx, sku, stock["quantity_milli"])
             free_milli = left_milli - deficit_milli
             edit = StockEdit(sku, stock["quantity_milli"], max(0, free_milli), cause, sku_movements)
-            is_backorder = free_milli < 0 and "offer" in (order.quote or {})
+            # What is missing on acceptance is owed. A higher weight later on is not: those goods are on the scales.
+            is_promised = "offer" in (order.quote or {}) or not (deducted or unmerged)
+            is_backorder = free_milli < 0 and is_promised
             edits.append(replace(edit, deficit_milli=max(0, -free_milli)) if deficit_milli or is_backorder else edit)
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"

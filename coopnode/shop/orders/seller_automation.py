@@ -298,7 +298,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             context,
             terms,
             order,
-            lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id),
+            lambda sku: _get_stock_limit(tx, context, terms, thread_id, order, sku),
         )
     state = context.require_state()
     is_outside_coop = context.has_left and get_party_member_id(order.buyer) == context.member_id
@@ -343,6 +343,15 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         reject_order(mailbox, order, f"Cannot create a quote: {error.detail}.")
         return
     sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
+
+
+def _get_stock_limit(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState, sku: str
+) -> Quantity | None:
+    """Return how much of a SKU an order may have, or None for any amount. `staff_orders` checks its own orders."""
+    if is_entered_by_seller(order):
+        return None
+    return reservations.get_available_quantity(tx, context, terms, sku, thread_id)
 
 
 def _get_answered_items(order: OrderState) -> QuoteBody:
@@ -402,9 +411,7 @@ def check_can_accept(
     requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     for number, line in enumerate(order.lines):
-        available = reservations.get_available_quantity(
-            mailbox.tx, mailbox.context, terms, line.quoted["sku"], thread_id
-        )
+        available = _get_stock_limit(mailbox.tx, mailbox.context, terms, thread_id, order, line.quoted["sku"])
         if available is not None and available < requested.get(number, 0):
             raise InvalidInputError(
                 "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
@@ -442,7 +449,7 @@ def _can_honor_quote(
     if not payment_methods.is_still_offered(tx, context, order):
         return False
     for line in order.lines:
-        available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
+        available = _get_stock_limit(tx, context, terms, thread_id, order, line.quoted["sku"])
         if available is not None and available < line.ordered and not offers.is_negotiated(order):
             return False
     if _awaits_tax(tx, terms, order):

@@ -22,7 +22,7 @@ from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
-from coopnode.node.state.stock_ledger import load_deficit, load_quantity, record_deficits
+from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
@@ -49,6 +49,7 @@ from coopnode.shop.orders import (
     loading,
     notifications,
     operations,
+    reservations,
     seller_automation,
     sending,
     stalled_orders,
@@ -58,7 +59,7 @@ from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.offer_forms import parse_delivery_date
-from coopnode.shop.orders.quotes import MINIMUM_QUANTITY, PICKUP_METHOD_NAME, QUANTITY_STEP
+from coopnode.shop.orders.quotes import LIMITED_STOCK, MINIMUM_QUANTITY, PICKUP_METHOD_NAME, QUANTITY_STEP, SOLD_OUT
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
     CorrectCustomer,
@@ -134,7 +135,7 @@ def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) 
 def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout.RepeatableCheckout) -> bytes:
     """Quote, place, accept and discount an order, and return its ID."""
     tx = mailbox.tx
-    deficits = _raise_stock(tx, mailbox.context, request)
+    _check_stock(tx, mailbox.context, request)
     thread_id = _request_quote(tx, mailbox.context, request, repeatable)
     # Kept even without an email address, for the link to the order if one is added later.
     access_token = repeatable.access_token
@@ -147,9 +148,6 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
         raise _build_credit_error()
     if not order.number:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
-    if deficits:
-        record_deficits(tx, mailbox.context, deficits)
-        mailbox.context.publish(tx)
     try:
         discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
         if discount_minor or discount_bp:
@@ -187,29 +185,32 @@ def _request_quote(
     return checkout.list_checkout_orders(tx, context, access_token)[0].thread_id
 
 
-def _raise_stock(tx: Transaction, context: NodeContext, request: CreateOrder) -> dict[str, int]:
-    """If the request allows it, add to the stock what the order needs beyond it. Accepting the order publishes that.
+def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) -> None:
+    """Raise InvalidInputError if the stock is short, unless the request corrects it or is a back order.
 
-    Return the part that is not really there, by SKU and in thousandths. It includes earlier back orders.
+    This is the order's only stock check. It is accepted in the same transaction, and what is missing becomes a deficit.
     """
     if request.is_backorder and (request.correct_stock or request.is_handed_over):
         raise InvalidInputError("Goods on back order cannot already be here. Select only one of the two.")
-    if not request.correct_stock and not request.is_backorder:
-        return {}
-    raised = {}
-    deficits = {}
+    terms = SellerTerms(tx, context, context.member_id)
+    corrections = []
     quantities = sum_by_sku((item.sku, decode_decimal(validate_item_quantity(item.quantity))) for item in request.items)
     for sku, quantity in quantities.items():
-        stock_milli = load_quantity(tx, context, sku)
-        if stock_milli is None:
+        available = reservations.get_available_quantity(tx, context, terms, sku, b"")
+        if available is None or quantity <= available or terms.get_listing(sku) is None:
             continue
-        deficit_milli = load_deficit(tx, sku, stock_milli)
-        missing_milli = int(quantity * 1_000) - stock_milli + deficit_milli
-        if missing_milli > 0:
-            raised[sku] = missing_milli
-            deficits[sku] = missing_milli if request.is_backorder else deficit_milli
-    queue_changes(tx, context, ChangeStock([StockChange(sku, delta_milli=milli) for sku, milli in raised.items()]))
-    return {sku: milli for sku, milli in deficits.items() if milli}
+        # What is owed can be recorded only for a product that is counted.
+        stock_milli = load_quantity(tx, context, sku)
+        if stock_milli is not None and request.is_backorder:
+            continue
+        # A correction does not free the goods that others have reserved.
+        if request.correct_stock and stock_milli == available * 1_000:
+            corrections.append(StockChange(sku, delta_milli=int((quantity - available) * 1_000)))
+            continue
+        reason = descriptions.get_unavailable_label(LIMITED_STOCK if available else SOLD_OUT)
+        raise InvalidInputError("{name}: {reason}", name=sku, reason=reason)
+    if corrections:  # Accepting the order publishes them.
+        queue_changes(tx, context, ChangeStock(corrections))
 
 
 def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:

@@ -13,7 +13,7 @@ from coopnode.modules.admin_api import schemas
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
 from coopnode.protocol.catalog import records
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
-from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData
 from tests.modules.admin_api.api_shop import ApiShop, serve_shop
 from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
@@ -377,3 +377,12 @@ async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market:
         assert "quantity discounts" in (await shop.call("PATCH /products/tiers", {"price_minor": 800})).text
         await shop.json("PATCH /products/tiers", {"price_minor": 800, "price_tiers": [[10, 700]]})
         assert await sell_ten("tiers") == 7_000
+
+
+async def test_new_order_takes_every_field_of_the_form(market: OrderEnvironment) -> None:
+    assert set(CreateOrder.__struct_fields__) - set(schemas.NewOrderInput.__struct_fields__) == {"idempotency_key"}
+    order = {"items": [{"sku": "flour", "quantity": 53}], "note": "Call first"}
+    async with serve_shop(market) as shop:
+        assert "flour" in (await shop.call("POST /orders", order)).json()["detail"]
+        assert (await shop.json("POST /orders", order | {"is_backorder": True}))["status"] == "accepted"
+        assert (await get_quantities(shop))["flour"] == 0

@@ -218,6 +218,10 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
     assert f"2 for {order['number']} (awaiting payment)" in shop.invoke("order", "pick-list").output
     assert "not paid yet" in shop.invoke("order", "ship", order["number"], stdin="n\n").output
     assert len(shop.run_json("order", "ship", order["number"], "--unpaid")["shipments"]) == 1
+    shop.run_json("stock", "set", "rye", "1")
+    assert shop.run_json("order", "create", "rye=2", "--correct-stock", "--handed-over")["number"]
+    order = shop.run_json("order", "create", "rye=3", "--back-order")
+    assert f"3 for {order['number']} (3 on back order)" in shop.invoke("order", "pick-list").output
 
 
 def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from coopnode.node.inventory.rpc_schemas import (
     DuplicateProduct,
     GetInventoryItem,
     GetProductVariants,
+    GetStockHistory,
     SaveProduct,
     SetSalePrice,
 )
@@ -393,6 +394,41 @@ def test_canceled_back_order_restocks_only_what_was_there(env: OrderEnvironment)
     order = enter(env, 53, is_backorder=True)
     run(env, SubmitOrderAction, order=order["id"], action="cancel")
     assert receive_flour(env, 10) == "60"
+
+
+def test_back_order_is_one_movement_and_is_marked_on_the_pick_list(env: OrderEnvironment) -> None:
+    def list_movements() -> list[str]:
+        return [movement["reason"] for movement in run(env, GetStockHistory, sku="flour")["movements"]]
+
+    def list_backordered() -> list[object]:
+        return [order["backordered"] for order in run(env, GetPickList)["items"][0]["orders"]]
+
+    before = list_movements()
+    for quantity in (10, 43, 4):
+        enter(env, quantity, is_backorder=True)
+    assert sorted(list_movements()) == sorted([*before, "sale", "sale", "sale"])
+    assert list_backordered() == [0, 3, 4]
+    receive_flour(env, 5)
+    assert list_backordered() == [0, 0, 2]
+
+
+@pytest.mark.parametrize(("quantity", "left"), [(45, "15"), (53, "7")])
+def test_back_order_leaves_reserved_goods_to_their_quote(env: OrderEnvironment, quantity: int, left: str) -> None:
+    quote = env.buy(("flour", 10), price_limit=None)
+    with pytest.raises(InvalidInputError, match="flour"):
+        enter(env, quantity)
+    enter(env, quantity, is_backorder=True)
+    env.send_event("bert", quote, "place_order")
+    env.send_event("anna", quote, "accept")  # It is unpaid, and now a large part of the stock.
+    assert receive_flour(env, 20) == left
+
+
+def test_back_order_does_not_revive_a_reservation_of_lost_goods(env: OrderEnvironment) -> None:
+    quote = env.buy(("flour", 10), price_limit=None)
+    run(env, ChangeStock, changes=[{"sku": "flour", "quantity_milli": 5_000}])
+    enter(env, 20, is_backorder=True)
+    env.send_event("bert", quote, "place_order")
+    assert env.view_order("anna", quote)["status"] == "quoted"
 
 
 @pytest.mark.parametrize("field", ["correct_stock", "is_handed_over"])

@@ -6,6 +6,7 @@ import csv
 import io
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from decimal import Decimal
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ from coopnode.node.catalog.unit_prices import describe_sale_unit, format_sale_it
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
+from coopnode.node.state.stock_ledger import load_deficit, load_quantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.orders.events import PaymentKind, ShipmentStatus
@@ -82,11 +84,30 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
             item.orders.append(
                 schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, quantity, day, is_unpaid, note)
             )
+    for item in items.values():
+        _mark_backorders(tx, context, item)
     dates = sorted({group.date for group in tx.table(OrderTable).count_open_by_day() if group.date})
     by_title = sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku))
     return schemas.PickList(
         order_count, by_title, dates, [row.thread_id.hex() for row in waiting], _list_missed(tx, context, request)
     )
+
+
+def _mark_backorders(tx: Transaction, context: NodeContext, item: schemas.PickListItem) -> None:
+    """Assign a product's deficit to the latest of all its open orders, including those that the list leaves out."""
+    deficit_milli = load_deficit(tx, item.sku, load_quantity(tx, context, item.sku))
+    if not deficit_milli:
+        return
+    deficit = decode_decimal(Decimal(deficit_milli) / 1_000)
+    thread_ids = tx.table(OrderTable).list_unfulfilled([item.sku])
+    orders = filter(None, (loading.reduce_thread(load_thread(tx, thread_id)) for thread_id in thread_ids))
+    listed = {demand.id: demand for demand in item.orders}
+    for order in sorted(orders, key=lambda order: (order.history[0].message.sent_at_ms, order.number), reverse=True):
+        needed = sum(quantity for line, quantity in iter_demand(order) if order.lines[line].quoted["sku"] == item.sku)
+        missing = min(deficit, needed)
+        deficit -= missing
+        if demand := listed.get(order.history[0].message.thread_id.hex()):
+            demand.backordered = decode_decimal(missing)
 
 
 def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.GetDeliveryList) -> schemas.DeliveryList:

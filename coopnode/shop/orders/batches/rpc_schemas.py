@@ -46,6 +46,8 @@ class PickListOrder(Struct):
     delivery_date: str
     is_awaiting_payment: bool
     note: str
+    backordered: Quantity = 0
+    """The part of the quantity that is not there yet."""
 
 
 class PickListItem(Struct):

@@ -128,6 +128,8 @@ def parse_customer_options(details: Mapping[str, str]) -> rpc_schemas.CustomerDe
 @click.option("--paid", is_flag=True, help="The customer has paid.")
 @click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="How they paid, with --paid.")
 @click.option("--handed-over", is_flag=True, help="The customer has the goods.")
+@click.option("--correct-stock", is_flag=True, help="The goods are here: raise the stock if it is too low.")
+@click.option("--back-order", is_flag=True, help="Supply what is missing when it arrives.")
 def create_order(
     state: CliContext,
     /,
@@ -136,6 +138,8 @@ def create_order(
     paid: bool,
     paid_by: ManualMethod | None,
     handed_over: bool,
+    correct_stock: bool,
+    back_order: bool,
     **details: str,
 ) -> None:
     """Enter a phone or counter order for ITEMS (SKU or SKU=QUANTITY)."""
@@ -157,6 +161,8 @@ def create_order(
             account=details["account"],
             discount=details["discount"],
             purchase_order_number=details["purchase_order"],
+            correct_stock=correct_stock,
+            is_backorder=back_order,
         )
     )
     output.exit_if_json(view)

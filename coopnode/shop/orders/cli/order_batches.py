@@ -110,6 +110,8 @@ def show_pick_list(state: CliContext, /, **criteria: Any) -> None:
 
     def describe(demand: schemas.PickListOrder) -> str:
         text = f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip()
+        if demand.backordered:
+            text += f" ({demand.backordered} on back order)"
         return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
 
     rows = [
