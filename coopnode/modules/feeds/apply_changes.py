@@ -167,7 +167,7 @@ async def apply_feed_plan(
 
     def preview(tx: Transaction) -> tuple[str, dict[str, list[bytes]], list[str]]:
         deduction.adjust_draft(tx, context.import_draft)  # A sale may have made an outdated quantity seem unchanged.
-        plan_id, keys = _preview_draft(tx, context, feed, source, plan)
+        plan_id, keys = _preview_draft(tx, context, feed, source, plan, deduction)
         skus = dict.fromkeys(chain(map(bytes.decode, keys[LISTING]), remote_ids)) if remote_ids else ()
         return plan_id, keys, list(skus)
 
@@ -182,14 +182,20 @@ async def apply_feed_plan(
 
 
 def _preview_draft(
-    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
+    tx: Transaction,
+    context: NodeContext,
+    feed: FeedConfig,
+    source: FetchResult,
+    plan: FeedPlan,
+    deduction: SalesDeduction,
 ) -> tuple[str, dict[str, list[bytes]]]:
     """Complete the draft. Return the ID of its plan, and the keys that the feed has yet to claim, by collection."""
     draft = context.import_draft
     unclaimed = {name: tx.table(FeedTable).list_unclaimed(feed.name, name, draft) for name in (LISTING, STOCK)}
     if plan.removed and source.shop_sync is None and _cannot_restore(draft):
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
-    removals = _removal_records(context, feed, plan.removed, is_file=source.shop_sync is None)
+    removals = list(_removal_records(context, feed, plan.removed)) if plan.removed else []
+    deduction.omitted = {key for collection, key, value in removals if collection == STOCK and value}
     draft.add([*removals, *((LISTING, key, WITHDRAWAL) for key in plan.paused)])
     return import_operations.preview_import(tx, context, PreviewImport()).plan_id, unclaimed
 
@@ -356,24 +362,28 @@ def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
 
 
 def _removal_records(
-    context: NodeContext, feed: FeedConfig, removed: RemovedKeys, *, is_file: bool
+    context: NodeContext, feed: FeedConfig, removed: RemovedKeys
 ) -> Iterator[tuple[str, bytes, bytes | None]]:
-    """Yield the catalog changes for listings and stock locations that have left the feed's source."""
+    """Yield the catalog changes for listings and stock that have left the feed's source.
+
+    Sources omit what is sold out or out of season. A product is therefore only taken off sale, and never deleted.
+    """
+    draft = context.import_draft
     listing_keys = {key for collection, key in removed if collection == LISTING}
-    stock_keys = [key for collection, key in removed if collection == STOCK]
+    stated_skus = {_sku_from_key(key) for _, key, _ in draft.iter_records(STOCK)}
+    present_skus = stated_skus.union(key for _, key, _ in draft.iter_records(LISTING))
+    sold_out_skus = set()
+    for key in (key for collection, key in removed if collection == STOCK):
+        sku = _sku_from_key(key)
+        if sku in present_skus or key != records.make_stock_key(sku.decode()):
+            yield STOCK, key, None  # The source no longer counts this product or location.
+        elif sku not in listing_keys:
+            sold_out_skus.add(sku)  # The feed has only its stock. Without that, it would sell without limit.
     if feed.missing_policy is MissingProductPolicy.REMOVE:
-        if is_file:
-            # Many exports omit what is sold out or out of season. It must return with what the seller has added.
-            yield from ((LISTING, key, WITHDRAWAL) for key in sorted(listing_keys))
-            yield from ((STOCK, key, None) for key in stock_keys if _sku_from_key(key) not in listing_keys)
-        else:
-            yield from ((collection, key, None) for collection, key in removed)
-        return
+        yield from ((LISTING, key, WITHDRAWAL) for key in sorted(listing_keys))
+    else:
+        sold_out_skus |= listing_keys - stated_skus
     zero_stock = records.encode_record(
         STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "updated_at_ms": context.env.now_ms()}
     )
-    # If the listing still exists, delete the location's stock record instead of showing it as zero.
-    yield from ((STOCK, key, zero_stock if _sku_from_key(key) in listing_keys else None) for key in stock_keys)
-    stated_keys = (key for _, key, _ in context.import_draft.iter_records(STOCK))
-    without_stock = listing_keys - set(map(_sku_from_key, chain(stock_keys, stated_keys)))
-    yield from ((STOCK, records.make_stock_key(key.decode()), zero_stock) for key in sorted(without_stock))
+    yield from ((STOCK, records.make_stock_key(sku.decode()), zero_stock) for sku in sorted(sold_out_skus))

@@ -66,7 +66,8 @@ def order_changed_stock(tx: Transaction, key: bytes, before_milli: int) -> None:
 @inventory_hooks.find_stock_source.implement
 def find_stock_source(tx: Transaction, sku: str) -> inventory_hooks.ReportSale | None:
     """Claim the products that a feed has imported."""
-    return None if tx.table(FeedTable).get_origin(sku) is None else tx.table(FeedSaleTable).add
+    origin = tx.table(FeedTable).get_origin(sku, include_omitted=True)
+    return None if origin is None else tx.table(FeedSaleTable).add
 
 
 @state_hooks.list_obligations.implement

@@ -21,6 +21,8 @@ MAX_RUNS_PER_FEED = 200
 """Number of run reports retained per feed."""
 
 _KEYS_PER_QUERY = 250
+_OMITTED = "_omitted"
+"""Appended to the collection of a record that has left its feed's source. It sorts after a present owner's row."""
 
 
 @StoredIn("feeds", key="name", encoders={"last_error": encode_error}, decoders={"last_error": decode_error})
@@ -42,6 +44,16 @@ class FeedRow:
     """The error or warning of the last run."""
     pending_confirmation: str | None = None
     """Changes from the last run that need the operator's confirmation, as JSON."""
+
+
+@dataclass(frozen=True, slots=True)
+class StockBaseline:
+    """What the stock here is compared with when a file states a new quantity."""
+
+    quantity_milli: int
+    """What the file last stated."""
+    withheld_milli: int
+    """What was left here when the feed marked the product as sold out, because the file omitted it."""
 
 
 class FeedTable(FeatureTable):
@@ -127,24 +139,33 @@ class FeedTable(FeatureTable):
         )
         return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
 
-    def get_origin(self, sku: str) -> tuple[str, str] | None:
+    def get_origin(self, sku: str, *, include_omitted: bool = False) -> tuple[str, str] | None:
         """Return (import feed name, ID in the external system) for a listing, or None if it was added manually."""
-        row = self._execute(
-            "SELECT feed, remote_id FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
-        ).fetchone()
+        return self._find_owner(LISTING, sku.encode(), include_omitted=include_omitted)
+
+    def _find_owner(self, collection: str, key: bytes, *, include_omitted: bool) -> tuple[str, str] | None:
+        other = collection + _OMITTED if include_omitted else collection
+        sql = "SELECT feed, remote_id FROM feed_records WHERE collection IN (?, ?) AND key = ? ORDER BY collection"
+        row = self._execute(sql, (collection, other, key)).fetchone()
         return None if row is None else (row[0], row[1])
 
     def release_records(self, name: str, records: Sequence[tuple[str, bytes]]) -> None:
-        """Remove an import feed's ownership of the catalog records given as (collection, key) pairs."""
-        rows = ((collection, key, name) for collection, key in records)
-        self._execute_many("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
+        """Let any feed claim these (collection, key) pairs. Until one does, their sales still count for this feed."""
+        self._execute_many(
+            "DELETE FROM feed_records WHERE collection = ? AND key = ?",
+            ((collection + _OMITTED, key) for collection, key in records),
+        )
+        self._execute_many(
+            "UPDATE feed_records SET collection = ? WHERE collection = ? AND key = ? AND feed = ?",
+            ((collection + _OMITTED, collection, key, name) for collection, key in records),
+        )
 
-    # Baselines: the quantities that a file last stated, for the stock records that have had sales since
+    # Baselines: the quantities that a file last stated, for the stock records that have changed here since
 
     def get_stock_owner(self, key: bytes) -> FeedRow | None:
-        """Return the feed that imports a stock record, or None."""
-        condition = "WHERE name = (SELECT feed FROM feed_records WHERE collection = ? AND key = ?)"
-        return self._select_one(FeedRow, condition, (STOCK, key))
+        """Return the feed that imports a stock record, or that did so until its source omitted it, or None."""
+        owner = self._find_owner(STOCK, key, include_omitted=True)
+        return None if owner is None else self.get(owner[0])
 
     def add_baseline(self, name: str, key: bytes, quantity_milli: int) -> None:
         """Store the baseline of a stock record, unless it has one from this feed."""
@@ -158,10 +179,15 @@ class FeedTable(FeatureTable):
         if quantity_milli is not None:
             self.add_baseline(name, key, quantity_milli)
 
-    def load_baselines(self, name: str) -> dict[bytes, int]:
+    def withhold_stock(self, name: str, key: bytes, quantity_milli: int) -> None:
+        """Remember a quantity that a feed is about to set to zero."""
+        self.add_baseline(name, key, quantity_milli)
+        self._execute("UPDATE feed_baselines SET withheld_milli = ? WHERE key = ?", (quantity_milli, key))
+
+    def load_baselines(self, name: str) -> dict[bytes, StockBaseline]:
         """Return a feed's baselines by stock key."""
-        rows = self._execute("SELECT key, quantity_milli FROM feed_baselines WHERE feed = ?", (name,))
-        return {row[0]: row[1] for row in rows}
+        rows = self._execute("SELECT key, quantity_milli, withheld_milli FROM feed_baselines WHERE feed = ?", (name,))
+        return {row[0]: StockBaseline(row[1], row[2]) for row in rows}
 
     def delete_baselines(self, name: str) -> None:
         """Delete all of a feed's baselines."""

@@ -40,6 +40,17 @@ def test_sale_is_recorded_once(database: Database) -> None:
     assert (sale.remote_id, sale.quantity_change, sale.status) == ("1/2", -2, FeedSaleStatus.PENDING)
 
 
+def test_sale_of_an_omitted_product_goes_to_its_last_feed(database: Database) -> None:
+    def sell(tx: Transaction) -> list[str]:
+        tx.table(FeedTable).release_records("shop", [("listing", b"bread")])
+        tx.table(FeedSaleTable).add("order 1", "bread", "", -1, 5)
+        tx.table(FeedTable).claim_records("till", "listing", [b"bread"])
+        tx.table(FeedSaleTable).add("order 2", "bread", "", -1, 6)
+        return [sale.reference for name in ("shop", "till") for sale in tx.table(FeedSaleTable).list_recent(name, 9)]
+
+    assert database.write(sell) == ["order 1", "order 2"]
+
+
 def test_reported_sale_is_deleted_after_retention_period(database: Database) -> None:
     def sell(tx: Transaction) -> None:
         tx.table(FeedSaleTable).add("old", "bread", "", -1, 5)

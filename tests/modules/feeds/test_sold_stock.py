@@ -14,6 +14,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.feeds.run_log import FeedRunStatus
 from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.shop.orders.rpc_schemas import CreateOrder
 from tests.modules.feeds.harness import FeedHarness
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
@@ -36,6 +37,15 @@ class FileShop:
         run = await self.feeds.run_feed()
         assert run.status in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED), run.error_message
         return self.feeds.stock()["plums"]
+
+    async def publish(self, text: str) -> None:
+        (self.feeds.directory / "stock.csv").write_text(text)
+        if (await self.feeds.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION:
+            await self.feeds.run_feed(accept=True)
+
+    async def omit_plums(self) -> None:
+        await self.publish("sku,title,price,quantity,unit,tax\npears,Pears,2.00,5,kg,7\n")
+        assert "plums" not in self.feeds.published_listings() or self.feeds.stock()["plums"] == "0"
 
     async def sell(self, quantity: int | str) -> str:
         order = self.env.buy(("plums", quantity))
@@ -145,18 +155,60 @@ async def test_product_that_an_export_omits_returns_intact(shop: FileShop, heade
     assert shop.feeds.stock()["plums"] == "8"
 
 
-@pytest.mark.parametrize("policy", ["auto", "subtract"])
-@pytest.mark.parametrize(("sold", "left"), [(4, "6"), (10, "10")])
-async def test_omitted_product_keeps_its_sales_unless_it_was_sold_out(
-    shop: FileShop, policy: str, sold: int, left: str
+@pytest.mark.parametrize("missing", ["remove", "sold-out"])
+@pytest.mark.parametrize(
+    ("policy", "sold", "stated", "left"),
+    [
+        ("auto", 0, 10, "10"),
+        ("auto", 4, 10, "6"),
+        ("auto", 4, 6, "6"),
+        ("auto", 10, 10, "0"),
+        ("auto", 10, 15, "5"),
+        ("subtract", 4, 6, "2"),
+        ("subtract", 10, 10, "0"),
+        ("included", 10, 10, "10"),
+    ],
+)
+async def test_omitted_product_returns_as_if_it_had_never_left(
+    shop: FileShop, missing: str, policy: str, sold: int, stated: int, left: str
 ) -> None:
-    await shop.sync(10, replace=True, sales_policy=policy)
-    await shop.sell(sold)
-    (shop.feeds.directory / "stock.csv").write_text("sku,title,price,quantity,unit,tax\npears,Pears,2.00,5,kg,7\n")
-    if (await shop.feeds.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION:
-        await shop.feeds.run_feed(accept=True)
-    assert "plums" not in shop.feeds.published_listings()
-    assert [await shop.sync(10, pears=pears) for pears in (5, 4)] == [left, left]
+    await shop.sync(10, replace=True, sales_policy=policy, missing_policy=missing)
+    if sold:
+        await shop.sell(sold)
+    for pears in (5, 4):
+        await shop.omit_plums()
+        assert await shop.sync(stated, pears=pears) == left
+
+
+@pytest.mark.parametrize("missing", ["remove", "sold-out"])
+@pytest.mark.parametrize(("change", "left"), [("cancel", "9"), ("count", "5")])
+async def test_changes_to_an_omitted_product_count(shop: FileShop, missing: str, change: str, left: str) -> None:
+    await shop.sync(10, replace=True, missing_policy=missing)
+    order = await shop.sell(4)
+    await shop.omit_plums()
+    if change == "cancel":
+        shop.env.send_event("bert", order, "cancel", lines=[[0, 3]])
+    else:
+        shop.feeds.execute(rpc(SetStock), sku="plums", quantity_milli=5_000)
+    assert await shop.sync(10) == left
+
+
+async def test_order_that_is_accepted_while_its_product_is_omitted_counts(shop: FileShop) -> None:
+    order = shop.env.buy(("plums", 9))
+    await shop.omit_plums()
+    shop.env.send_event("anna", order, "accept")
+    assert await shop.sync(10) == "1"
+
+
+async def test_product_whose_stock_alone_is_fed_is_sold_out_while_omitted(shop: FileShop) -> None:
+    for rows, left in (("flour,8\n", "8"), ("", "0"), ("flour,8\n", "8")):
+        await shop.publish(f"sku,quantity\nplums,10\npears,5\n{rows}")
+        assert shop.feeds.stock()["flour"] == left
+
+
+async def test_delivery_in_a_file_covers_back_orders_first(shop: FileShop) -> None:
+    shop.env.post.execute("anna", rpc(CreateOrder), items=[{"sku": "plums", "quantity": 13}], is_backorder=True)
+    assert [await shop.sync(quantity) for quantity in (10, 20, 20)] == ["0", "7", "7"]
 
 
 async def test_unknown_policy_is_refused(shop: FileShop) -> None:

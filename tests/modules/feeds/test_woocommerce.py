@@ -16,6 +16,7 @@ from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse,
 from coopnode.modules.feeds.models import FeedConfig, FeedKind
 from coopnode.modules.feeds.run_log import FeedRunStatus
 from coopnode.modules.feeds.woocommerce import WooCommerceConnector
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.shop.imports.models import ImportedListing
 from tests.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, load_recorded_shop, make_product
@@ -313,7 +314,7 @@ async def test_invalid_product_stays_in_log_until_fixed(member: FeedHarness, sho
         for _ in range(9):
             run = await member.run_scheduled("shop")
             assert (run.is_incremental, list(map(str, run.bad_rows))) == (True, ["product 4: has no title"])
-        assert set(member.stock()) == {"HOOD-B", "woo-3", "W4"}  # The invalid product is kept and the draft is removed.
+        assert set(member.published_listings()) == {"HOOD-B", "woo-3"}
         shop.update_product(shop.products[1], name="Fixed")
         assert (await member.run_scheduled("shop")).bad_rows == []
 
@@ -499,3 +500,17 @@ async def test_prices_are_not_published_without_the_shop_settings(member: FeedHa
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         assert "may not read the shop's currency" in str((await member.run_feed("shop")).error_message)
     assert member.published_listings() == {}
+
+
+async def test_product_that_leaves_the_shop_returns_with_what_was_added_here(
+    member: FeedHarness, shop: FakeWooCommerce
+) -> None:
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        await member.run_scheduled("shop")
+        listing = member.published_listings()["W7"] | {"deposit_minor": 15}
+        member.execute(rpc(AddListing), sku="W7", listing=listing)
+        for status in ("draft", "publish"):
+            shop.update_product(shop.products[4], status=status)
+            await member.run_scheduled("shop")
+            assert member.published_listings().get("W7") == (listing if status == "publish" else None)

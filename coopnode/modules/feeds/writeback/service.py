@@ -106,7 +106,8 @@ class SalesWriteback:
 
         def write(tx: Transaction) -> None:
             tx.table(FeedSaleTable).update(sale)
-            if sale.remaining_stock:
+            # A product that the source omits stays off sale, whatever its quantity there.
+            if sale.remaining_stock and tx.table(FeedTable).get_origin(sale.sku):
                 publish_remaining_stock(tx, context, sale)
 
         await self._host.run_action(write)

@@ -64,7 +64,7 @@ class FeedSaleTable(FeatureTable):
             "INSERT INTO feed_sales (reference, feed, remote_id, sku, location, quantity_change, sold_at_ms,"
             " status, settled_ms, remaining_stock, last_error)"
             " SELECT ?, feed, remote_id, ?, ?, ?, ?, 'pending', 0, '', NULL FROM feed_records"
-            " WHERE collection = 'listing' AND key = ?",
+            " WHERE collection IN ('listing', 'listing_omitted') AND key = ? ORDER BY collection LIMIT 1",
             (reference, sku, location, quantity_change, now_ms, sku.encode()),
         )
         if sale := self.get(reference):
