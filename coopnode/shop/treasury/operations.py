@@ -68,8 +68,6 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
     require_treasurer(tx, context)
     entry = _build_journal_entry(tx, context, request)
-    if entry.kind is journal.JournalEntryKind.REBATE:
-        _check_new_rebate(tx, context, entry)
     if (entry.kind not in journal.INCOME_KINDS or entry.kind in journal.CAPITAL_KINDS) and not request.allow_excess:
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
@@ -87,6 +85,8 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
             )
         if entry.kind in SETTLEMENT_KINDS:
             _require_funded(tx, context, entry)
+    if entry.kind in journal.INCOME_KINDS or not request.allow_excess:
+        _require_new_payment(tx, context, entry)
     return _publish_payments(tx, context, dict(entry.record))
 
 
@@ -116,17 +116,35 @@ def _build_unfunded_error(tx: Transaction, context: NodeContext, funded: FundedS
     )
 
 
-def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
-    def describe(entry: journal.JournalEntry) -> object:
-        texts = [re.sub(r"\W", "", entry.record.get(name, "").casefold()) for name in ("name", "description")]
-        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, texts
-
-    for entry in reports.load_journal(tx, context).valid_entries:
-        if describe(entry) == describe(rebate) and abs(entry.at_ms - rebate.at_ms) < 365 * DAY_MS:
+def _require_new_payment(tx: Transaction, context: NodeContext, entry: journal.JournalEntry) -> None:
+    """Raise InvalidInputError if the journal has an entry that may be the same payment."""
+    for earlier in reports.load_journal(tx, context).valid_entries:
+        if _is_same_payment(entry, earlier):
             raise InvalidInputError(
-                "This rebate is already recorded as {id}. If it is another one, give it its own description.",
-                id=entry.entry_id.hex(),
+                "This payment is already recorded as {id}. If it is another one, give it its own description.",
+                id=earlier.entry_id.hex(),
             )
+
+
+def _is_same_payment(entry: journal.JournalEntry, earlier: journal.JournalEntry) -> bool:
+    """Return whether nothing tells a new entry from an earlier one. Leaving out the description does not."""
+
+    def get_text(payment: journal.JournalEntry, field: str) -> str:
+        return re.sub(r"\W", "", payment.record.get(field, "").casefold())
+
+    def describe(payment: journal.JournalEntry) -> object:
+        party = payment.member_id or get_text(payment, "name")
+        return payment.kind, party, payment.amount_minor, payment.currency, payment.poll_id
+
+    if describe(entry) != describe(earlier):
+        return False
+    if get_text(entry, "description") not in ("", get_text(earlier, "description")):
+        return False
+    if entry.kind is journal.JournalEntryKind.REBATE:
+        return abs(entry.at_ms - earlier.at_ms) < 365 * DAY_MS
+    if "month" in entry.record and "month" in earlier.record:  # The date defaults to the day of recording.
+        return entry.accounting_month == earlier.accounting_month
+    return bool(entry.record["day"] == earlier.record.get("day"))
 
 
 def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:

@@ -19,7 +19,13 @@ from coopnode.protocol.durations import to_month
 from coopnode.shop.orders import seller_automation, treasury_reporting
 from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.shop.treasury import reports
-from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
+from coopnode.shop.treasury.rpc_schemas import (
+    ExportJournal,
+    GetTreasuryReport,
+    RecordJournalEntry,
+    ReverseJournalEntry,
+    SetNodeCost,
+)
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import (
@@ -189,6 +195,34 @@ def test_invalid_journal_entry_is_rejected(transport: FakeTransport, fields: dic
         transport.net.run_operation(
             "cara", rpc(RecordJournalEntry), **{"kind": "contribution", "amount": "1", **fields}
         )
+
+
+@pytest.mark.parametrize(
+    ("kind", "period", "other"),
+    [
+        ("fee", "2026-11", {"period": "2026-10"}),
+        ("fee", "", {"amount": "12"}),
+        ("payment", "2026-11", {"description": "Second installment"}),
+        ("contribution", "", {"member": "bert"}),
+    ],
+)
+def test_same_payment_is_recorded_once(transport: FakeTransport, kind: str, period: str, other: dict[str, str]) -> None:
+    appoint_treasurer(transport.net, "cara")
+
+    def record(**changes: str) -> str:
+        fields = {"kind": kind, "amount": "24", "member": "anna", "period": period} | changes
+        fields["member"] = transport.net[fields["member"]].member_id.hex()
+        return str(transport.net.run_operation("cara", rpc(RecordJournalEntry), **fields)["id"])
+
+    first = record(description="Bank transfer")
+    if period:
+        transport.net.clock.tick(24 * 60)
+    for description in ("", "bank transfer."):
+        with pytest.raises(InvalidInputError, match=f"already recorded as {first}"):
+            record(description=description)
+    record(**other)
+    transport.net.run_operation("cara", rpc(ReverseJournalEntry), entry=first, reason="Wrong day")
+    record(description="Bank transfer")
 
 
 def test_former_treasurer_cannot_record_entries(transport: FakeTransport) -> None:
