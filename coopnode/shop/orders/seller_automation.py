@@ -56,7 +56,7 @@ from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, alloc
 from coopnode.shop.orders.quotes import SOLD_OUT, QuoteDraft
 from coopnode.shop.payments import details_email, joint, providers, revocation, withheld_details
 from coopnode.shop.payments import methods as payment_methods
-from coopnode.shop.payments.status import is_entered_by_seller, is_on_account, iter_events
+from coopnode.shop.payments.status import is_entered_by_seller, is_on_account, is_settled_separately, iter_events
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.taxes.decision import find_tax_country
 from coopnode.shop.taxes.held_orders import lacks_tax, require_tax
@@ -240,7 +240,20 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
 
 def _needs_buyer_check(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
     """Return whether a person must check the buyer. A former member's quote may have a member's prices and credit."""
-    return expiry.is_from_former_member(context, order) or _needs_vat_id_check(tx, context, order)
+    return (
+        expiry.is_from_former_member(context, order)
+        or is_credit_to_suspended_member(context, order)
+        or _needs_vat_id_check(tx, context, order)
+    )
+
+
+def is_credit_to_suspended_member(context: NodeContext, order: OrderState) -> bool:
+    """Return whether a suspended member would get goods before paying. The seller bears that risk, so they decide."""
+    buyer = get_party_member_id(order.buyer)
+    state = context.require_state()
+    if is_guest_party(order.buyer) or not state.is_member(buyer) or state.can_sell(buyer):
+        return False
+    return is_settled_separately(order)
 
 
 def _needs_vat_id_check(tx: Transaction, context: NodeContext, order: OrderState) -> bool:

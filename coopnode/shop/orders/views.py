@@ -61,6 +61,7 @@ from coopnode.shop.orders.amendments.weights import list_unweighed_lines
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.hooks import explain_late_booking
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
+from coopnode.shop.orders.seller_automation import is_credit_to_suspended_member
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers, write_offs
@@ -252,6 +253,8 @@ def _iter_warnings(
             yield Message("Two copies of this shop changed this order: check its history before you refund or ship.")
         if order.status is transitions.ORDERED and expiry.is_from_former_member(mailbox.context, order):
             yield Message("This buyer is no longer a member. Check the prices and payment terms before you accept.")
+        if order.status is transitions.ORDERED and is_credit_to_suspended_member(mailbox.context, order):
+            yield Message("This buyer is suspended from the co-op: accept only if you trust them to pay later.")
         yield from offers.list_shortages(mailbox.tx, mailbox.context, thread_id, order)
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):

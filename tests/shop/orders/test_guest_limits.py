@@ -18,6 +18,7 @@ from coopnode.node.state.ingest.statement_rules import ValidationContext
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -35,6 +36,7 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.shop.orders.limited_stock import LISTING, act, env, get_available, view
+from tests.shop.treasury.treasury_coop import set_policy
 from tests.support.notifications import get_due_notifications
 from tests.support.order_environment import CUSTOMER, OrderEnvironment
 from tests.support.rpc import rpc
@@ -157,6 +159,23 @@ def test_former_members_orders_wait_for_a_person_and_expire(env: OrderEnvironmen
         assert "no longer a member" in str(view(env, quoted)["warnings"])
         pass_days(env, 10)
     assert [view(env, order)["display_status"] for order in (accepted, quoted)] == ["expired", "expired"]
+
+
+@pytest.mark.parametrize(("central_billing", "status"), [("yes", "ordered"), ("no", "accepted")])
+def test_suspended_member_gets_credit_only_from_a_person(
+    env: OrderEnvironment, central_billing: str, status: str
+) -> None:
+    set_policy(env.net, "central_billing", central_billing)
+    method = {"kind": "transfer", "iban": "DE02120300000000202051", "account_holder": "Anna"}
+    env.net.run_operation("anna", rpc(AddPaymentMethod), method=method)
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    with patch.object(CoopState, "can_sell", lambda _, member: member != env.net["bert"].member_id):
+        order = env.buy(("ten", 1), price_limit=limit)
+        assert view(env, order)["status"] == status
+        assert ("is suspended" in str(view(env, order)["warnings"])) == (status == "ordered")
+        if status == "ordered":
+            act(env, order, "accept")
+        assert view(env, order)["status"] == "accepted"
 
 
 def load(env: OrderEnvironment, order: str) -> OrderState:
