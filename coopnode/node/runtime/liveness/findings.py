@@ -183,6 +183,11 @@ def describe_admission(obstacle: models.AdmissionObstacle, *, is_running: bool) 
             text = Message("Your invitation is no longer valid: ask a member for a new one.")
             advice = Message("Run `coopnode coop join` with it.")
             return models.LivenessFinding("admission_invitation", "error", text, advice)
+        case "rejected":
+            # Polls about a person are not public, so applicants who share an invitation cannot tell whose it was.
+            text = Message("The members have voted down an application with your invitation, which ends it.")
+            advice = Message("Ask the member who invited you. To apply again, you need a new invitation.")
+            return models.LivenessFinding("admission_rejected", "error", text, advice)
         case "vote":
             text = Message("Your application is waiting for a vote: ask the member who invited you to propose it.")
         case "attestations":

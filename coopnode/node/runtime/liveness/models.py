@@ -16,7 +16,7 @@ reconvene), reconnecting this node, or finding out why tellers that all respond 
 ContinuationStep = Literal["none", "call", "wait", "follow", "contact", "successor"]
 """What a member can do about absent ones: nothing is needed, call to reconvene, wait for the calls, consent to a
 reconvening, contact them (too few are left, but they may be back), or move to a successor co-op."""
-AdmissionObstacle = Literal["vote", "attestations", "invitation", "tellers"]
+AdmissionObstacle = Literal["vote", "rejected", "attestations", "invitation", "tellers"]
 
 
 class LivenessFinding(Struct, frozen=True):

@@ -45,7 +45,7 @@ from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.reconvene import get_rule
 from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.governance.state import CoopState
-from coopnode.protocol.limits import SLOT_TIMEOUT_MS
+from coopnode.protocol.limits import MAX_INVITATION_USES, SLOT_TIMEOUT_MS
 from coopnode.protocol.p2p.overlay import is_full_mesh
 
 if TYPE_CHECKING:
@@ -275,7 +275,8 @@ def _build_applicant_report(validation: ValidationContext, *, is_running: bool) 
     due_ms = get_due_since_ms(validation, None)
     if obstacle == "tellers":
         due_ms = due_ms or max(statements.decode_statement(application).revision // 1_000, validation.state.time_ms)
-    if is_running and obstacle != "invitation" and due_ms is not None and _is_overdue(validation, due_ms):
+    is_waiting = obstacle not in ("invitation", "rejected")
+    if is_running and is_waiting and due_ms is not None and _is_overdue(validation, due_ms):
         total = len(validation.state.tellers)
         return models.LivenessReport([findings.describe_stalled_admission(due_ms, quorum_size(total), total)])
     return models.LivenessReport([findings.describe_admission(obstacle, is_running=is_running)])
@@ -286,7 +287,9 @@ def _find_obstacle(
 ) -> models.AdmissionObstacle:
     """Return why the tellers would not admit an applicant now, by running the action that they would run."""
     if parameters.get_choice_parameter(validation.state.policy, "admission") == "vote":
-        return "vote"
+        # Since rules version 2, a rejection sets the public count of the invitation's uses to the maximum.
+        invitation_id = statements.decode_statement(application).fields["invitation"]
+        return "rejected" if validation.state.invitation_uses.get(invitation_id) == MAX_INVITATION_USES else "vote"
     action = {"kind": "admit", "invitation": signed_invitation, "application": application}
     try:
         actions.apply_actions([action], build_next_state(validation), validation.coop.build_block_context())
