@@ -29,7 +29,10 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.invoices.settings import load_confirmed_settings, save_invoice_settings
+from coopnode.shop.users import users
+from coopnode.shop.users.rpc_schemas import AddUser
 from tests.support.companies import create_company
+from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
 
 SOURCE_DIR = Path(__file__).parents[2] / "coopnode"
@@ -52,6 +55,7 @@ FILES = {
     "modules/feeds/http_client.py": "feeds",
     "modules/feeds/webhooks.py": "feeds",
     "modules/goal_rooms/calendar.py": "goal_rooms",
+    "modules/goal_rooms/seats.py": "goal_rooms",
     "node/runtime/https/acme_client.py": "state",
     "modules/hub/postgres/driver.py": "state",
     "modules/punchout/jobs.py": "punchout",
@@ -82,7 +86,6 @@ EXEMPT_PATHS = {
         "shop/buyers/",
         "shop/moderation/reports.py",
         "shop/orders/emailed_tokens.py",
-        "modules/goal_rooms/seats.py",
         "modules/punchout/service.py",
     ),
 }
@@ -149,6 +152,19 @@ def test_list_shows_no_secret_and_removal_leaves_valid_settings(context: NodeCon
     assert "SECRET" not in str(ids)
     context.write(destinations.decide, context, [], [ids["Email address: thief@mail.example"]])
     assert config.load_config(context.data_dir.config).smtp_server == ""
+
+
+def test_account_without_a_password_is_listed_and_can_be_removed(context: NodeContext) -> None:
+    context.write(users.create_first_owner, "miller")
+    assert start_review(context) == {}, "a sole owner cannot be removed"
+    context.write(rpc(AddUser), context, username="thief", role="owner")
+    ids = start_review(context)
+    assert ids.keys() == {"Account of miller: owner", "Account of thief: owner"}
+    with pytest.raises(NodeError, match="last owner"):
+        context.write(destinations.decide, context, [], list(ids.values()))
+    context.write(destinations.decide, context, [ids["Account of miller: owner"]], [ids["Account of thief: owner"]])
+    assert context.database.read(users.find_user, "thief") is None
+    assert not context.database.read(destinations.is_under_review)
 
 
 def test_disabled_modules_hide_nothing(context: NodeContext) -> None:

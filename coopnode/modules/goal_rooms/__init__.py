@@ -48,6 +48,7 @@ MODULE = Module(
         "handlers": ["room_entries_added"],
         "privacy": ["build_privacy_fact"],
         "calendar": ["list_destinations"],
+        "recovery": ["revoke_stolen_links", "list_destinations"],
         "integrity": ["schedule_reprocessing"],
     },
     routes={"pages": ["/goal", "/room/"], "api": ["/api/v1/rooms", "/room/*/plan.ics", "/calendar/"]},

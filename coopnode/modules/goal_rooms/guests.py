@@ -11,12 +11,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from coopnode.common.email_addresses import parse_email
-from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.modules.goal_rooms import erasure, notifications, offers, seats, service
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
 from coopnode.node.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
@@ -62,14 +63,17 @@ def _iter_guests(
 
 
 def show_guest_link(tx: Transaction, context: NodeContext, request: schemas.ShowGuestLink) -> schemas.GuestLink:
-    """Return the current link of a guest whom this node hosts. Raises NotFoundError."""
+    """Return the current link of a guest whom this node hosts. Raises NodeError."""
     summaries = tx.table(GoalRoomTable).list_guest_summaries()
     matches = (row for row in summaries if row.seat == request.seat and _matches_room(row, request.room_id))
     guests = list(_iter_guests(tx, context, matches))
     if len(guests) != 1:
         raise NotFoundError("Room not found. See `coopnode room list`.")
     [guest] = guests
-    if request.user and (row := tx.table(GoalRoomTable).get_guest_by_seat(bytes.fromhex(guest.room), guest.seat)):
+    row = tx.table(GoalRoomTable).get_guest_by_seat(bytes.fromhex(guest.room), guest.seat)
+    if row and not row.has_link:
+        raise NodeError(destinations.PAUSED, status=403, code="unconfirmed")
+    if request.user and row:
         users = {*row.shown_to.split(), require_user(tx, request.user).username}
         tx.table(GoalRoomTable).save_guest(replace(row, shown_to=" ".join(sorted(users))))
     token = seats.load_guest_token(tx, context, bytes.fromhex(guest.room), guest.seat)
@@ -88,7 +92,7 @@ def revoke_user_links(tx: Transaction, context: NodeContext, username: str) -> N
     """Replace the links that a user was shown or could receive by email, and those to which these lead."""
     known = tx.table(GoalRoomTable).list_guests_known_to(username)
     for guest in known:
-        _revoke_link(tx, context, guest, username)
+        revoke_link(tx, context, guest, username)
     for guest in known:  # Only now, so that no new link goes to an address of the user.
         _revoke_reachable_links(tx, context, guest.room_id, guest.seat)
 
@@ -137,12 +141,12 @@ def _revoke_reachable_links(tx: Transaction, context: NodeContext, room_id: byte
     for guest in tx.table(GoalRoomTable).list_guests(room_id):
         participant = loaded.room.participants.get(messages.make_party_id(context.member_id, guest.seat))
         if participant is not None and participant.side == party and guest.seat != seat:
-            _revoke_link(tx, context, guest)
+            revoke_link(tx, context, guest)
     if party == loaded.room.buyer:
         offers.replace_order_links(tx, context, loaded.room)
 
 
-def _revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow, username: str = "") -> None:
+def revoke_link(tx: Transaction, context: NodeContext, guest: RoomGuestRow, username: str = "") -> None:
     """Replace a link. An address that any of its holders or the user could have entered does not get the new one."""
     is_suspect = guest.is_email_from_link or username in guest.email_entered_by.split()
     if is_suspect:

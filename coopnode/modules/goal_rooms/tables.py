@@ -65,6 +65,11 @@ class RoomGuestRow:
     is_replacement: bool = False
     """Whether the guest has had another link before."""
 
+    @property
+    def has_link(self) -> bool:
+        """False from a key recovery until the owner has confirmed the guest; see `recovery`."""
+        return bool(self.encrypted_token)
+
 
 @StoredIn("room_testimonials", key="key")
 class ArchivedTestimonialRow(NamedTuple):
@@ -264,6 +269,10 @@ class GoalRoomTable(FeatureTable):
         """Delete a guest's access token and email address."""
         for table in ("room_guests", "room_link_holders"):
             self._execute(f"DELETE FROM {table} WHERE room = ? AND seat = ?", (room_id, seat))
+
+    def list_all_guests(self) -> list[RoomGuestRow]:
+        """Return the guests of all rooms."""
+        return self._select_guests("ORDER BY room, seat")
 
     def list_guests_with_email(self) -> list[RoomGuestRow]:
         """Return the guests of all rooms who have given an email address."""

@@ -796,6 +796,7 @@ class NodeContext:
         if is_recovery:
             sheet_replacement.forget_refusal(tx)
             suspect_threads.start_watch(tx, self.env.now_ms())
+            destinations.revoke_stolen_links.run_with_disabled(tx, self.env)
             destinations.start_review(tx, self, self.env)
             destination_settings.apply_config(tx, self, self.config)
         if self.coop is None:

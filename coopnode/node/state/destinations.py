@@ -190,5 +190,10 @@ def _save_review(tx: Transaction, review: _Review | None) -> None:
 
 
 @Hook
+def revoke_stolen_links(tx: Transaction, env: Environment) -> None:
+    """End the secret links that a stolen disk reveals. Runs when keys are recovered, just before the review starts."""
+
+
+@Hook
 def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterable[Destination]:  # type: ignore[empty-body]
     """Yield where the feature sends data or money, and which credentials it accepts, for review after a recovery."""

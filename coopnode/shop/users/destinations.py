@@ -1,4 +1,4 @@
-"""The credentials of the admin's users, which a recovery pauses; see `node.state.destinations`.
+"""The accounts and credentials of the admin's users, which a recovery pauses; see `node.state.destinations`.
 
 Login links keep working. A recovery deletes them, so a valid one comes from the terminal, the host or a later session.
 """
@@ -15,6 +15,8 @@ from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.storage import Transaction
+from coopnode.shop.users import users
+from coopnode.shop.users.rpc_schemas import RemoveUser
 from coopnode.shop.users.tables.users import PasskeyRow, UserRow, UserTable
 
 
@@ -30,14 +32,24 @@ def get_passkey_key(passkey: PasskeyRow) -> DestinationKey:
 
 @destinations.list_destinations.implement
 def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
-    """Yield each password and passkey. Removing one keeps its user, who then needs a login link."""
-    for user in tx.table(UserTable).list_all():
+    """Yield each account, password and passkey. Removing a credential keeps its user, who then needs a login link."""
+    accounts = tx.table(UserTable).list_all()
+    for user in accounts:
+        if len(accounts) > 1:  # A sole owner cannot be removed.
+            key = DestinationKey(f"user {user.user_id}", user.role)
+            label = Message("Account of {name}", name=user.username)
+            yield Destination(key, label, user.role, partial(_remove_account, user.user_id))
         label = Message("Password of {name}", name=user.username)
         yield Destination(get_password_key(user), label, user.role, partial(_remove_password, user.user_id))
         for passkey in tx.table(UserTable).list_passkeys(user.user_id):
             label = Message("Passkey of {name}", name=user.username)
             detail = f"{user.role}, {passkey.label}"
             yield Destination(get_passkey_key(passkey), label, detail, partial(_remove_passkey, passkey))
+
+
+def _remove_account(user_id: int, tx: Transaction, context: NodeContext) -> None:
+    if user := tx.table(UserTable).get(user_id):
+        users.remove_user(tx, context, RemoveUser(user.username))
 
 
 def _remove_password(user_id: int, tx: Transaction, _context: NodeContext) -> None:

@@ -155,7 +155,8 @@ def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUse
     return build_user_view(tx, changed)
 
 
-def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveUser) -> rpc_schemas.UserView:
+def remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveUser) -> rpc_schemas.UserView:
+    """Delete a user and revoke what they could have kept. Raises NodeError for the last owner."""
     user = require_user(tx, request.username)
     _require_other_owner(tx, user)
     view = build_user_view(tx, user)
@@ -215,7 +216,7 @@ OPERATIONS = (
     query(rpc_schemas.ListUsers, _list_users),
     mutation(rpc_schemas.AddUser, _add_user),
     mutation(rpc_schemas.SetUser, _set_user),
-    mutation(rpc_schemas.RemoveUser, _remove_user),
+    mutation(rpc_schemas.RemoveUser, remove_user),
     mutation(rpc_schemas.ResetUser, _reset_user),
     mutation(rpc_schemas.SetSecondFactorPolicy, _set_second_factor_policy),
 )

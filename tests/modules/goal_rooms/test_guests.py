@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -9,9 +10,13 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.goal_rooms import guests, seats
 from coopnode.modules.goal_rooms import notifications as room_notifications
-from coopnode.modules.goal_rooms.rpc_schemas import ListRoomGuests, ListRooms, ResetGuestLink
+from coopnode.modules.goal_rooms.rpc_schemas import ListRoomGuests, ListRooms, ResetGuestLink, ShowGuestLink
+from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.state import destinations
+from coopnode.node.state.keystore import format_recovery_key, generate_keys
 from coopnode.shop.notifications.tables.notifications import NotificationTable
 from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.quick
@@ -52,6 +57,37 @@ def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
         lambda tx: tx.table(NotificationTable).get_unseen(side, [room_id])
     )
     assert "link_reset" in notices[room_id], "the guest is notified that the link was replaced"
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+def test_key_recovery_ends_links_and_the_owner_decides_on_new_ones(room_env: RoomEnvironment, *, is_kept: bool) -> None:
+    net = room_env.net
+    context = net["bakery"].context
+    context.config = replace(context.config, smtp_server="smtp.example")
+    mailed = open_guest_room(room_env, email="greta@example.org")
+    unreachable = open_guest_room(room_env, name="Olaf", title="A dry roof")
+    net.run_operation("bakery", rpc(RotateKey))
+    assert is_link_valid(room_env, mailed["access_token"]), "a routine rotation changes nothing"
+
+    _, seed = generate_keys(seeded_random_bytes("keys of bakery"))
+    net.run_operation("bakery", rpc(RotateKey), recovery_key=format_recovery_key(seed))
+    assert not any(is_link_valid(room_env, room["access_token"]) for room in (mailed, unreachable))
+    with pytest.raises(NodeError, match="paused since the recovery"):
+        net.run_operation("bakery", rpc(ShowGuestLink), room_id=mailed["room"], seat=1)
+    paused = context.database.read(destinations.list_unconfirmed, context)
+    assert {f"{guest.label}: {guest.detail}" for (guest,) in paused.values()} == {
+        "Guest in 'A dry cellar', who gets a new link by email: Greta Lind, greta@example.org",
+        "Guest in 'A dry roof', to whom you must send a new link: Olaf",
+        "SMTP server: smtp.example",
+    }
+
+    context.write(destinations.decide, context, *((list(paused), []) if is_kept else ([], list(paused))))
+    assert not context.database.read(destinations.is_under_review)
+    for room in (mailed, unreachable):
+        link = net.run_operation("bakery", rpc(ShowGuestLink), room_id=room["room"], seat=1)["access_token"]
+        assert (is_link_valid(room_env, link), is_link_valid(room_env, room["access_token"])) == (True, False)
+    emails = {guest["email"] for guest in net.run_operation("bakery", rpc(ListRoomGuests))["guests"]}
+    assert ("greta@example.org" in emails) == is_kept
 
 
 def test_guest_beyond_the_list_limit_can_get_a_new_link(

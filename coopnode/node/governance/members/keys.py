@@ -250,7 +250,9 @@ def recover_keys(
             lost_keys, identity, context.env.random_bytes, seed, recovery_seed, last_era=searched_era
         )
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
-    destinations.start_review(tx, context, context.env)  # The directory may be the one that a thief has used.
+    # The directory may be the one that a thief has used.
+    destinations.revoke_stolen_links.run_with_disabled(tx, context.env)
+    destinations.start_review(tx, context, context.env)
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
     return rpc_schemas.RecoveredIdentity(
         name=name,
