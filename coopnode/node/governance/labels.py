@@ -290,6 +290,12 @@ def describe_effect(effect: Effect) -> Phrase:
             )
         case "elect":
             candidates = join_members(effect["candidates"])
+            if effect.get("replace"):
+                return make_phrase(
+                    "elects: {office}, replacing the current holders (candidates: {members})",
+                    office=effect["office"],
+                    members=candidates,
+                )
             return make_phrase("elects: {office} (candidates: {members})", office=effect["office"], members=candidates)
         case "recall":
             return make_phrase(

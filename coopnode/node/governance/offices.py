@@ -20,6 +20,9 @@ def get_terms(tx: Transaction, coop: LocalCoopView, office: str) -> dict[bytes, 
     for proposal, outcome in list_passed_proposals(tx, coop):
         effect = proposal.effect
         if effect["kind"] == "elect" and effect["office"] == office:
+            if effect.get("replace"):
+                for terms in terms_by_member.values():
+                    terms[:] = [(start_ms, min(end_ms, outcome.time_ms)) for start_ms, end_ms in terms]
             term = outcome.time_ms, outcome.time_ms + effect["term_ms"]
             for index in outcome.chosen:
                 terms_by_member[effect["candidates"][index]].append(term)
@@ -30,7 +33,9 @@ def get_terms(tx: Transaction, coop: LocalCoopView, office: str) -> dict[bytes, 
         for resigned_ms in coop.state.resignations.get((member_id, office), ()):
             terms[:] = [(start, min(end, resigned_ms) if start <= resigned_ms else end) for start, end in terms]
     for member_id, until_ms in coop.state.offices.get(office, ()):
-        terms_by_member[member_id] = terms_by_member[member_id] or [(0, until_ms)]
+        terms = terms_by_member[member_id] or [(0, until_ms)]
+        # Outcomes do not tell in which order one block enacted two elections, but the state has the result.
+        terms_by_member[member_id] = [*terms[:-1], (terms[-1][0], until_ms)]
     holders = dict(coop.state.offices.get(office, ()))
     for member_id in terms_by_member.keys() & coop.state.members.keys() - holders.keys():
         # The holder has left the co-op. The state has no date for that, but it was before they rejoined, if they did.

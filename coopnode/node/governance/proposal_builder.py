@@ -88,6 +88,9 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
         method = method or _default_election_method(context, request)
         seats = seats or _default_seats(context, effect)
+        assert isinstance(request.effect, rpc_schemas.ElectEffect), "it was built from one"
+        if _should_replace(context, effect["office"], seats, requested=request.effect.replace):
+            effect["replace"] = True
     if not method:
         if effect["kind"] == "set_by_median":
             method = effects.MEDIAN
@@ -225,6 +228,21 @@ def _default_seats(context: NodeContext, fields: OfficeElection) -> int:
     if fields["office"] != effects.TELLERS_OFFICE:
         return 1
     return min(len(fields["candidates"]), parameters.get_int_parameter(context.require_state().policy, "teller_seats"))
+
+
+def _should_replace(context: NodeContext, office: str, seats: int, *, requested: bool | None) -> bool:
+    """Return whether an election needs the field `replace`. Raises InvalidInputError if the rules forbid a request."""
+    state = context.require_state()
+    if office == effects.TELLERS_OFFICE:
+        if requested is False:
+            raise InvalidInputError("An election of tellers always replaces the elected ones.")
+        return False
+    if state.rules_version < effects.REPLACE_SINCE_VERSION:
+        if requested:
+            raise InvalidInputError("Under rules version 1, an election replaces nobody. Propose a recall as well.")
+        return False
+    # Fewer seats than holders means a by-election, as for a board with staggered terms.
+    return 0 < len(state.offices.get(office, ())) <= seats if requested is None else requested
 
 
 def _resolve_application(tx: Transaction, text: str) -> bytes:

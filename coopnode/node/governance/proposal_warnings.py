@@ -81,15 +81,19 @@ def iter_applicant_warnings(proposal: SignedStatement, tx: Transaction) -> Itera
 
 
 def iter_office_warnings(effect: Effect, state: CoopState, now_ms: int, get_name: labels.NameResolver) -> Iterator[str]:
-    """Yield a warning for each office holder whom voters may expect an election to replace.
+    """Yield what an election means for each current holder: they stay beside the winners, or are replaced.
 
-    Winners serve alongside those whose terms continue. Only tellers are replaced, and `state.offices` omits them.
+    Tellers are always replaced, and `state.offices` omits them.
     """
     if effect["kind"] != "elect":
         return
     for member_id, until_ms in state.offices.get(effect["office"], ()):
         is_only_candidate = list_candidates(effect) == [member_id]
-        if until_ms > now_ms and not is_only_candidate:
+        if until_ms <= now_ms or is_only_candidate:
+            continue
+        if effect.get("replace"):
+            yield _("{name} leaves this office when the winners take it, unless reelected.", name=get_name(member_id))
+        else:
             yield _(
                 "{name} keeps this office until {time}, also after the election: to replace them sooner, ask them to "
                 "resign or propose a recall.",

@@ -59,6 +59,8 @@ class ElectEffect(BaseEffect, frozen=True, tag="elect"):
     office: str
     candidates: list[str]
     term_ms: int
+    replace: bool | None = None
+    """Whether the winners replace the current holders. By default they do, unless there are more holders than seats."""
 
 
 class RecallEffect(BaseEffect, frozen=True, tag="recall"):

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from coopnode.node.governance.schemas import DecisionState
 from coopnode.protocol.governance import holds, statements
-from coopnode.protocol.governance.effects import TELLERS_OFFICE
+from coopnode.protocol.governance.effects import TELLERS_OFFICE, replaces_holders
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState
 
@@ -144,9 +144,9 @@ def _is_revoked(claim: DecisionClaim, poll: PollState) -> bool:
     subject = claim.subject
     if effect["kind"] == "expel":
         return claim.can_expire and subject.member_id == effect["member"]
-    # An election replaces all elected tellers. In any other office, the winners join the current holders.
-    is_teller_election = effect["kind"] == "elect" and effect["office"] == TELLERS_OFFICE
-    return is_teller_election and claim.can_expire and (subject.kind, subject.name) == ("seat", TELLERS_OFFICE)
+    if effect["kind"] == "elect" and replaces_holders(effect):
+        return claim.can_expire and (subject.kind, subject.name) == ("seat", effect["office"])
+    return False
 
 
 def _outlasts(claim: DecisionClaim, poll: PollState, after: CoopState) -> bool:

@@ -159,6 +159,11 @@ class GovernanceView:
         """Return a proposal's fields. For an election, `options` holds the candidates' current names."""
         return labels.with_candidate_names(proposal.fields, self.get_member_name)
 
+    @property
+    def rules_version(self) -> int:
+        """The version of the rules in force."""
+        return self._state.rules_version
+
     def get_state(self, poll_id: bytes) -> schemas.ProposalStateName:
         """Return a proposal's current state."""
         outcome = self._state.outcomes.get(poll_id)

@@ -48,6 +48,8 @@ class OfficeElection(TypedDict):
     office: str
     candidates: list[bytes]
     term_ms: int
+    replace: NotRequired[bool]
+    """Whether the winners replace the office's holders instead of joining them. Since rules version 2."""
 
 
 @final

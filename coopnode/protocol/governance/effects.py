@@ -33,6 +33,7 @@ from coopnode.protocol.governance.statements import SignedStatement
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
 MAX_TERM_MS = 10 * 366 * DAY_MS
+REPLACE_SINCE_VERSION = 2
 MOTION = "yes_no"
 MEDIAN = "number"
 EffectT = TypeVar("EffectT", bound=effect_types.Effect)
@@ -159,6 +160,8 @@ def _enact_rule(effect: effect_types.RuleChange, poll: PollState, state: CoopSta
 
 
 def _check_elect(effect: effect_types.OfficeElection, proposal: SignedStatement, state: CoopState) -> None:
+    if "replace" in effect and state.rules_version < REPLACE_SINCE_VERSION:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'replace' needs rules version {REPLACE_SINCE_VERSION}")
     candidates = effect["candidates"]
     if len(candidates) != len(proposal.fields["options"]) or len(set(candidates)) != len(candidates):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "an election needs exactly one distinct candidate per option")
@@ -171,9 +174,17 @@ def _enact_elect(effect: effect_types.OfficeElection, poll: PollState, state: Co
     until_ms = state.time_ms + effect["term_ms"]
     if effect["office"] == TELLERS_OFFICE:
         return seats.end_standby(state, chosen).with_elected(chosen, until_ms)
-    holders = dict(state.offices.get(effect["office"], ()))
-    holders.update((member_id, until_ms) for member_id in chosen if state.is_active(member_id))
-    return _set_office_holders(state, effect["office"], holders)
+    winners = dict.fromkeys(filter(state.is_active, chosen), until_ms)
+    if not effect.get("replace"):
+        return _set_office_holders(state, effect["office"], get_office_holders(state, effect["office"]) | winners)
+    if not winners:
+        raise ProtocolError(RejectionReason.NOT_MEMBER, "no winner is an active member, so the holders stay")
+    return _set_office_holders(state, effect["office"], winners)
+
+
+def replaces_holders(effect: effect_types.OfficeElection) -> bool:
+    """Return whether an election ends the terms of all who hold the office when it takes effect."""
+    return effect["office"] == TELLERS_OFFICE or effect.get("replace", False)
 
 
 def _check_recall(effect: effect_types.OfficeRecall, proposal: SignedStatement, state: CoopState) -> None:
@@ -248,6 +259,7 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
         _enact_elect,
         _check_elect,
         ("ranked", "approval", "score", "star"),
+        optional_fields={"replace": validation.boolean},
     ),
     "recall": EffectDefinition[effect_types.OfficeRecall](
         {"office": _OFFICE, "member": _MEMBER}, charter.RECALL, _enact_recall, _check_recall

@@ -57,6 +57,7 @@ EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
     "rekey": ({"member": MEMBER, "statement": SIGNED}, "admission", MOTION),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
+    "elect": {"replace": boolean},
     "spend": {"payee": MEMBER},
     "hold": {"sku": text_field(1, 64), "fingerprints": array_of(1, 2, binary(8))},
 }
@@ -120,6 +121,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             decision = NUMERIC_PARAMETERS[name][4] if name in NUMERIC_PARAMETERS else "charter"
             decision = "ordinary" if name == "branding" or name.startswith("category_") else decision
         case "elect":
+            require("replace" not in effect or state.get_number("rules_version") >= 2, "wrong_shape")
             candidates = effect["candidates"]
             require(len(candidates) == len(proposal["options"]) == len(set(candidates)), "out_of_range")
             require(any(map(state.is_active, candidates)), "not_member")
@@ -220,6 +222,9 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
                 for member in elected:
                     state.set_standby(member, is_standby=False)
             else:
+                if effect.get("replace"):
+                    require(any(map(state.is_active, elected)), "not_member")
+                    state.offices[effect["office"]] = {}
                 holders = state.offices.setdefault(effect["office"], {})
                 holders.update(
                     {candidate: now + effect["term_ms"] for candidate in elected if state.is_active(candidate)}

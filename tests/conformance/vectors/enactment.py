@@ -179,6 +179,14 @@ def build_enactment_vectors() -> list[Vector]:
         make_passed_poll(board, chosen=(0, 1), **ballot),
         fixture=with_board,
     )
+    version_2 = with_board.with_policy(rules_version=2)
+    for name, description, is_replacing, chosen in (
+        ("board replaced", "one again, one leaves", True, (0, 1)),
+        ("board replaced by a former member", "void: the holders stay", True, (2,)),
+        ("board not replaced", "as without the field", False, (1,)),
+    ):
+        poll = make_passed_poll(board | {"replace": is_replacing}, chosen=chosen, fixture=version_2, **ballot)
+        add_case(name, description, poll, fixture=version_2)
     add_case(
         "tellers elected",
         "in the order of their election",

@@ -281,6 +281,15 @@ def build_effect_vectors() -> list[Vector]:
         make_election_effect("anna", term_ms=11 * YEAR_MS),
         **make_approval_fields("Anna"),
     )
+    for version, expect in ((1, "wrong_shape"), (2, "ok")):
+        add_case(
+            f"replacing under version {version}",
+            "the field exists since version 2",
+            expect,
+            make_election_effect("anna") | {"replace": True},
+            fixture=BASE_STATE.with_policy(rules_version=version),
+            **make_approval_fields("Anna"),
+        )
     add_case("by motion", "a choice among candidates", "wrong_method", make_election_effect("anna"))
 
     with_offices = BASE_STATE.with_changes(

@@ -139,7 +139,7 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
     assert [entry["member"] for entry in offices["board"]] == [bert_id]
     assert not offices.get("chair")
 
-    # An election adds a holder, so voters are told who stays.
+    # This election adds a holder, so voters are told who stays.
     carl_id = net["carl"].member_id.hex()
     for office, candidates, is_warned in (
         ("board", [carl_id], True),
@@ -148,8 +148,42 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
         ("chair", [carl_id], False),
     ):
         options = [word for candidate in candidates for word in ("--candidate", candidate)]
-        output = anna.run_ok("vote", "propose", "Successor", "--elect", office, *options)
+        output = anna.run_ok("vote", "propose", "Successor", "--elect", office, "--no-replace", *options)
         assert ("bert keeps this office until" in output) == is_warned
+
+
+def test_one_election_replaces_the_treasurer(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, carl, _dora = members.values()
+
+    def elect(name: str, *options: str) -> str:
+        poll = open_poll(
+            net, anna, "Successor", "--elect", "treasurer", "--candidate", net[name].member_id.hex(), *options
+        )
+        text = anna.run_ok("vote", "show", poll)
+        for member in (anna, carl):
+            member.run_ok("vote", "cast", poll, "1")
+        advance_time(net)
+        return text
+
+    def list_treasurers() -> set[str]:
+        holders = {entry["member"] for entry in anna.run_json("coop", "tellers")["offices"]["treasurer"]}
+        return {name for name in NAMES if net[name].member_id.hex() in holders}
+
+    elect("bert")
+    bert.run_ok("treasury", "record", "contribution", "5")
+    assert "bert leaves this office" in elect("carl")
+    assert list_treasurers() == {"carl"}
+    assert "Only the treasurer" in bert.run_failing("treasury", "record", "contribution", "6")
+    carl.run_ok("treasury", "record", "contribution", "7")
+    assert anna.run_json("treasury", "show")["currencies"][0]["balance"]["minor"] == 1200
+    assert "superseded" in str(anna.run_json("vote", "list", "--all"))
+
+    elect("dora", "--no-replace")
+    assert "carl keeps this office" in elect("anna"), "one seat for two holders is a by-election"
+    assert list_treasurers() == {"anna", "carl", "dora"}
+    elect("carl", "--replace")
+    assert list_treasurers() == {"carl"}
+    carl.run_ok("treasury", "record", "contribution", "8")
 
 
 def test_two_of_three_votes_pass_a_suspension(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:

@@ -166,6 +166,18 @@ def test_elected_member_holds_office_for_a_term_alongside_others() -> None:
     )
 
 
+def test_election_can_replace_the_holders_since_version_2() -> None:
+    harness = make_coop(4, rules_version=2)
+    elect_members(harness, 0, 1, seats=1)
+    elect_members(harness, 1, replace=False)
+    elect_members(harness, 3, office="chair")
+    assert get_office_holders(harness) == [0, 1]
+    elect_members(harness, 2, replace=True)
+    assert (get_office_holders(harness), get_office_holders(harness, "chair")) == ([2], [3])
+    with raises_rejection(RejectionReason.WRONG_SHAPE):
+        elect_members(make_coop(4, rules_version=1), 0, replace=True)
+
+
 def test_election_requires_valid_candidates_and_method() -> None:
     harness = make_coop(2)
     ids = [who.member_id for who in harness.members]

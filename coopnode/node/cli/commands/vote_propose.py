@@ -47,6 +47,7 @@ class EffectOptions:
     elect: str | None
     candidates: tuple[str, ...]
     term: str | None
+    replace: bool | None
     recall: str | None
     office: str | None
     spend: tuple[str, str] | None
@@ -105,6 +106,11 @@ class ProposeCommand(click.Command):
     "--candidate", "candidates", multiple=True, metavar="MEMBER", help="With --elect: a candidate. Repeatable."
 )
 @click.option("--term", metavar="TIME", help=f"With --elect: length of the term. Default: {DEFAULT_TERM}.")
+@click.option(
+    "--replace/--no-replace",
+    default=None,
+    help="With --elect: end the holders' terms. Default: unless they outnumber the seats.",
+)
 @click.option("--recall", metavar="MEMBER", help="Remove a member from office.")
 @click.option("--office", metavar="OFFICE", help="With --recall: the office, if the member holds several.")
 @click.option("--spend", nargs=2, metavar="AMOUNT CURRENCY", help="Spend co-op funds: 500.00 EUR.")
@@ -232,7 +238,7 @@ def _build_effect(options: EffectOptions) -> rpc_schemas.ProposalEffect:
 
 
 DEPENDENT_OPTIONS = {
-    "elect": ("candidates", "term"),
+    "elect": ("candidates", "term", "replace"),
     "recall": ("office",),
     "spend": ("to", "payee"),
     "suspend": ("for_",),
@@ -253,7 +259,7 @@ def _iter_effects(options: EffectOptions) -> Iterable[rpc_schemas.ProposalEffect
         if not options.candidates:
             raise InvalidInputError("An election needs candidates: add --candidate NAME for each.")
         term_ms = governance_parsing.parse_duration(options.term or DEFAULT_TERM)
-        yield rpc_schemas.ElectEffect(options.elect, list(options.candidates), term_ms)
+        yield rpc_schemas.ElectEffect(options.elect, list(options.candidates), term_ms, options.replace)
     if options.recall is not None:
         yield rpc_schemas.RecallEffect(options.recall, options.office or None)
     if options.spend is not None:

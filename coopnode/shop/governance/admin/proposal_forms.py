@@ -25,6 +25,7 @@ from coopnode.node.governance.members.rpc_schemas import MembershipApplication
 from coopnode.node.governance.schemas import MembershipSchema, OfficeHolderSchema, PolicyParameterSchema, TellerSchema
 from coopnode.node.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
+from coopnode.protocol.governance.effects import REPLACE_SINCE_VERSION
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CURRENT_STATUSES, DORMANT, EXPELLED, LEFT
 from coopnode.shop.site import filters
@@ -223,10 +224,17 @@ class ProposalForms:
             candidates = split_lines(form.get("candidates", ""))
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
-            effect = rpc_schemas.ElectEffect(office, candidates, term_ms)
+            replace = {"replace": True, "keep": False}.get(form.get("holders", ""))
+            effect = rpc_schemas.ElectEffect(office, candidates, term_ms, replace)
             return ProposalQuestion(effect, method=form.get("method", ""), seats=parse_seats(form))
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
+        holders = (
+            ("", _("Leave office, unless they outnumber the winners")),
+            ("replace", _("Leave office")),
+            ("keep", _("Stay beside the winners")),
+        )
+        holders_field = ProposalField("holders", _("Current holders"), choices=holders, is_required=False)
         return ProposalForm(
             "elect",
             _("Election"),
@@ -239,6 +247,7 @@ class ProposalForms:
                 ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
                 ProposalField("term", _("Term"), choices=terms),
                 *_voting_method_fields(""),
+                *([holders_field] if self.governance.rules_version >= REPLACE_SINCE_VERSION else []),
             ),
             is_yes_no=False,
         )
