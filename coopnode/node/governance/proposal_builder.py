@@ -19,6 +19,7 @@ from coopnode.common.money import format_minor, parse_money
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance import parsing, proposal_checks, rpc_schemas
+from coopnode.node.governance.offices import list_passed_proposals
 from coopnode.node.governance.procedure import schedule
 from coopnode.node.governance.rpc_schemas import CreateProposal, ProposalEffect
 from coopnode.node.governance.service import ProposalDraft
@@ -89,7 +90,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         method = method or _default_election_method(context, request)
         seats = seats or _default_seats(context, effect)
         assert isinstance(request.effect, rpc_schemas.ElectEffect), "it was built from one"
-        if _should_replace(context, effect["office"], seats, requested=request.effect.replace):
+        if _should_replace(tx, context, effect["office"], seats, requested=request.effect.replace):
             effect["replace"] = True
     if not method:
         if effect["kind"] == "set_by_median":
@@ -230,7 +231,7 @@ def _default_seats(context: NodeContext, fields: OfficeElection) -> int:
     return min(len(fields["candidates"]), parameters.get_int_parameter(context.require_state().policy, "teller_seats"))
 
 
-def _should_replace(context: NodeContext, office: str, seats: int, *, requested: bool | None) -> bool:
+def _should_replace(tx: Transaction, context: NodeContext, office: str, seats: int, *, requested: bool | None) -> bool:
     """Return whether an election needs the field `replace`. Raises InvalidInputError if the rules forbid a request."""
     state = context.require_state()
     if office == effects.TELLERS_OFFICE:
@@ -241,8 +242,18 @@ def _should_replace(context: NodeContext, office: str, seats: int, *, requested:
         if requested:
             raise InvalidInputError("Under rules version 1, an election replaces nobody. Propose a recall as well.")
         return False
-    # Fewer seats than holders means a by-election, as for a board with staggered terms.
-    return 0 < len(state.offices.get(office, ())) <= seats if requested is None else requested
+    if requested is not None:
+        return requested
+    # A by-election, as for a vacancy on a board, fills fewer seats than the office has.
+    holder_count = len(state.offices.get(office, ()))
+    elected_counts = [
+        len(outcome.chosen)
+        for proposal, outcome in list_passed_proposals(tx, context.require_coop())
+        if (effect := proposal.effect)["kind"] == "elect"
+        and effect["office"] == office
+        and outcome.time_ms + effect["term_ms"] > state.time_ms
+    ]
+    return holder_count > 0 and seats >= max([holder_count, *elected_counts])
 
 
 def _resolve_application(tx: Transaction, text: str) -> bytes:

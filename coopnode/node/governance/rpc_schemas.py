@@ -60,7 +60,7 @@ class ElectEffect(BaseEffect, frozen=True, tag="elect"):
     candidates: list[str]
     term_ms: int
     replace: bool | None = None
-    """Whether the winners replace the current holders. By default they do, unless there are more holders than seats."""
+    """Whether the winners replace the current holders. By default they do, unless only some seats are filled."""
 
 
 class RecallEffect(BaseEffect, frozen=True, tag="recall"):

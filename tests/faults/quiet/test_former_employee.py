@@ -381,7 +381,7 @@ async def test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out(scen
     assert not await scene.log_in(thief, token=spare_link)
     for name in ("mallory", "anna"):  # The thief may have set either password.
         assert not await scene.log_in(thief, username=name, password=PASSWORD)
-    assert "paused until you confirm them: 3." in (await scene.read(owner, "/admin") or "")
+    assert "paused until you confirm them: 5." in (await scene.read(owner, "/admin") or "")
 
     page = await scene.read(owner, "/admin/recover") or ""
     assert "host.example" not in page.partition("<fieldset>")[2].partition("</fieldset>")[0]

@@ -109,7 +109,7 @@ class ProposeCommand(click.Command):
 @click.option(
     "--replace/--no-replace",
     default=None,
-    help="With --elect: end the holders' terms. Default: unless they outnumber the seats.",
+    help="With --elect: end the holders' terms. Default: if all seats are filled.",
 )
 @click.option("--recall", metavar="MEMBER", help="Remove a member from office.")
 @click.option("--office", metavar="OFFICE", help="With --recall: the office, if the member holds several.")

@@ -230,7 +230,7 @@ class ProposalForms:
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         holders = (
-            ("", _("Leave office, unless they outnumber the winners")),
+            ("", _("Leave office, except in a by-election")),
             ("replace", _("Leave office")),
             ("keep", _("Stay beside the winners")),
         )
