@@ -370,7 +370,9 @@ class InMemoryCoop:
         def begin(tx: Transaction) -> bytes:
             context.import_genesis(tx, bundle, parsed.coop_id)
             save_invitation(tx, parsed)
-            return context.create_application(tx, parsed)
+            application = context.create_application(tx, parsed)
+            tx.meta.set("application", application)
+            return application
 
         application = context.write(begin)
         self.fetch_blocks(name, via)

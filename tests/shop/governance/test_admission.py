@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.node.p2p.join import save_invitation
-from coopnode.protocol.governance.invitation import parse_invitation
 from tests.support.dashboard import get_tasks
 from tests.support.liveness import get_report
 from tests.support.members import InMemoryCoop
@@ -24,9 +22,7 @@ def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, Net
 def submit_application(net: InMemoryCoop, name: str) -> None:
     """Add an applicant who is not admitted automatically."""
     net.create_member(name)
-    text = net.create_invitation("anna")
-    net.join(name, text)
-    net[name].context.write(save_invitation, parse_invitation(text))
+    net.join(name, net.create_invitation("anna"))
     advance_time(net, 2)
 
 
@@ -83,6 +79,7 @@ def test_rejected_applicant_stays_out_when_invitations_suffice_again(
     advance_time(net)
     assert [row["name"] for row in anna.run_json("coop", "applications")["applications"]] == ["emil"]
     for name, code in (("dora", "admission_rejected"), ("emil", "admission_vote")):
+        net.fetch_blocks(name, "anna")
         assert [finding.code for finding in get_report(net, name, connected=()).findings] == [code]
 
     set_admission(net, "invitation")

@@ -73,7 +73,8 @@ def test_non_http_link_is_dropped(net: InMemoryCoop, monkeypatch: pytest.MonkeyP
 
 def test_splitting_a_gift_buys_no_extra_recognition(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     set_sponsor_policy(net, "yes", monkeypatch)
-    for name in ("Mill Street", "MILL STREET", "Bank", "Mill-Street.", "Mill Street"):
+    for part, name in enumerate(("Mill Street", "MILL STREET", "Bank", "Mill-Street.", "Mill Street")):
         net.clock.tick(1)
-        net.run_operation("anna", rpc(RecordJournalEntry), **MILL | {"name": name}, until="2999-12-31")
+        gift = MILL | {"name": name, "description": f"Part {part}"}
+        net.run_operation("anna", rpc(RecordJournalEntry), **gift, until="2999-12-31")
     assert [name for name, _ in list_sponsors(net)] == ["Bank", "Mill Street"]
