@@ -136,6 +136,8 @@ class TransactionViewBuilder:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
         purchases = [_suggest_purchase(match, amount_minor) for match in self.invoices.purchases.search(row)]
         text = normalize_text(row.remittance)
+        # Many banks have no field for the payer, and put the name into the text.
+        payer_texts = (row.name, row.remittance)
         scored = []
         invoiced = {invoice.thread_id for invoice in self.invoices.search(row.remittance)}
         for candidate in self._unpaid if amount_minor > 0 else ():
@@ -145,7 +147,7 @@ class TransactionViewBuilder:
                 (4, "reference", any(reference[i : i + size] in text for i in range(len(reference) - size + 1))),
                 (4, "number", candidate.row.thread_id in invoiced or candidate.numbers.search(row.remittance)),
                 (2, "amount", candidate.row.currency == row.currency and amount_minor in candidate.amounts_minor),
-                (1, "name", is_similar_name(candidate.customer, row.name)),
+                (1, "name", any(is_similar_name(candidate.customer, payer) for payer in payer_texts)),
             )
             if score := sum(weight for weight, _, is_found in clues if is_found):
                 scored.append((score, candidate, [_EVIDENCE[name] for _, name, is_found in clues if is_found]))

@@ -167,6 +167,23 @@ def test_suggestions_are_ranked_and_never_recorded(shop: OrderEnvironment) -> No
     assert (ranked[100], ranked[950], set(ranked[951])) == ([flour, salt], [salt, flour], {flour, salt})
 
 
+@pytest.mark.parametrize(
+    ("text", "evidence"),
+    [
+        ("E-TRANSFER RECEIVED CLARA MUSTER CA8fK2Lm", ["same amount", "similar name"]),
+        ("Autodeposit: muster, clara", ["same amount", "similar name"]),
+        ("E-TRANSFER RECEIVED CLARA ROTH", ["same amount"]),
+    ],
+)
+def test_suggestion_finds_the_payer_in_the_text(shop: OrderEnvironment, text: str, evidence: list[str]) -> None:
+    buy(shop)
+    statement = to_camt((950, text)).replace(b"<Nm>Clara Muster</Nm>", b"")
+    assert import_files(shop, statement) == {"review": 1}
+    (transaction,) = list_transactions(shop)
+    (suggestion,) = transaction["suggestions"]
+    assert [message["id"] for message in suggestion["evidence"]] == evidence
+
+
 def test_transaction_is_assigned_in_parts_and_undone(shop: OrderEnvironment) -> None:
     first = shop.buy()
     second = shop.buy()
