@@ -58,6 +58,11 @@ _USUAL_METHODS = {
     DOOR: "cash",
     "invoice": "transfer",
     "bank transfer": "transfer",
+    "wire transfer": "transfer",
+    "e-transfer": "transfer",
+    "interac e-transfer": "transfer",
+    "ach": "transfer",
+    "bacs": "transfer",
     OFFSET: "transfer",
 }
 COLLECTING_EVENTS = frozenset(

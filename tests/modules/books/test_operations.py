@@ -109,6 +109,13 @@ def test_repriced_monthly_invoice_is_replaced_at_once(env: OrderEnvironment) -> 
     assert [row["total"]["minor"] for row in env.view_order("anna", order)["invoices"]] == [1_190 + 595, 1_000]
 
 
+@pytest.mark.parametrize("method", ["e-Transfer", "Interac e-Transfer", "Wire transfer", "ACH", "Bacs"])
+def test_local_names_for_a_transfer_share_the_bank_account(env: OrderEnvironment, method: str) -> None:
+    order = sell_for_cash(env, is_paid=False)
+    env.send_event("anna", order, "confirm_payment", method=method)
+    assert b"Assets:Cash and bank:Bank transfer" in export(env, "hledger")
+
+
 def test_one_mapping_serves_all_layouts(env: OrderEnvironment) -> None:
     sell_for_cash(env, items=[{"sku": "PAN", "quantity": 1}])
     with pytest.raises(
