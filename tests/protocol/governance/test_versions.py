@@ -21,8 +21,8 @@ pytestmark = pytest.mark.quick
 
 LATER_KINDS = {statements.SEAT}
 """The statements, and actions of the same name, that version 1 rejects."""
-LATER_FIELDS = {"ballot": {"final"}, "ballot_list": {"attended"}}
-"""By kind of statement, the optional fields that version 1 rejects although they can be decoded."""
+LATER_FIELDS = {"ballot": {"final"}, "ballot_list": {"attended"}, "elect": {"replace"}}
+"""By kind of statement or effect, the optional fields that version 1 rejects although they can be decoded."""
 
 
 @pytest.fixture(autouse=True)
@@ -55,7 +55,7 @@ def test_version_1_is_frozen() -> None:
         {
             kind: [
                 sorted(item.fields),
-                sorted(item.optional_fields or {}),
+                sorted(set(item.optional_fields or {}) - LATER_FIELDS.get(kind, set())),
                 list(item.methods),
                 callable(item.decision) or item.decision,
             ]
