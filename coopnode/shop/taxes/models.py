@@ -21,6 +21,8 @@ REGIONAL_TAX_COUNTRIES = frozenset({"CA", "US"})
 """Where the tax depends on the state or province."""
 COMBINED_RATE_COUNTRIES = frozenset({"US"})
 """Where state and local rates are added before rounding (Streamlined Sales and Use Tax Agreement, section 324)."""
+HST_PROVINCES = ("CA-NB", "CA-NL", "CA-NS", "CA-ON", "CA-PE")
+"""Where the harmonized sales tax replaces GST (Excise Tax Act, Schedule VIII)."""
 DEPOSIT_CLASS = "deposit"
 """The class of the rows that say whether container deposits are taxed in a place."""
 MAX_POSTCODE_LENGTH = 16

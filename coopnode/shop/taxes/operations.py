@@ -30,7 +30,7 @@ from coopnode.shop.taxes import csv_import, editing, places, publishing
 from coopnode.shop.taxes import rpc_schemas as schemas
 from coopnode.shop.taxes.decision import TaxSituation, decide_tax, follows_eu_rules
 from coopnode.shop.taxes.held_orders import resume_held_orders
-from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES, DestinationRate, format_place
+from coopnode.shop.taxes.models import HST_PROVINCES, REGIONAL_TAX_COUNTRIES, DestinationRate, format_place
 
 EXPIRY_NOTICE_MS = 14 * DAY_MS
 MAX_CHECKED_PRODUCTS = 2_000
@@ -198,6 +198,10 @@ def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Ite
         )
     if table.origin.country == "CA" and default_bp and "CA" not in table.places:
         yield Message("GST is due in every province. Add a rate for Canada as a whole, and HST where it applies.")
+    if "CA" in table.places and (missing := [place for place in HST_PROVINCES if place not in table.places]):
+        yield Message(
+            "If you ship to {places}, add their HST. Until then, only GST is charged.", places=", ".join(missing)
+        )
 
 
 def _iter_product_warnings(tx: Transaction, context: NodeContext, situation: TaxSituation) -> Iterator[Message]:

@@ -165,6 +165,15 @@ def test_canadian_shop_is_asked_for_a_tax_that_its_table_lacks(env: OrderEnviron
     assert charge(env, "drill", "CA M5V 2T6") is None
 
 
+def test_table_names_the_provinces_whose_hst_it_lacks(columbia: OrderEnvironment) -> None:
+    assert "CA-NB, CA-NL, CA-PE" in str(
+        run(columbia, SetTaxRate, destination="CA-NS", percent="14", priority=1)["warnings"]
+    )
+    for province in ("CA-NB", "CA-NL", "CA-PE"):
+        status = run(columbia, SetTaxRate, destination=province, percent="15", priority=1)
+    assert "HST" not in str(status["warnings"])
+
+
 def test_seller_says_whether_a_class_with_gst_alone_pays_hst(columbia: OrderEnvironment) -> None:
     run(columbia, SetTaxRate, destination="CA-BC", percent="0", name="PST", tax_class="clothing")
     run(columbia, SetTaxRate, destination="CA", percent="5", name="GST", tax_class="clothing")
@@ -345,6 +354,7 @@ def test_table_names_a_class_until_it_has_every_tax(columbia: OrderEnvironment) 
     status = run(columbia, SetTaxRate, destination="CA", percent="5", name="GST", tax_class="clothing")
     assert "clothing" in str(status["warnings"])
     status = run(columbia, SetTaxRate, destination="CA-BC", percent="0", name="PST", tax_class="clothing")
-    assert {warning["values"]["name"] for warning in status["warnings"]} == {"7", "19"}, "the German flour and salt"
+    classes = {warning["values"]["name"] for warning in status["warnings"] if "name" in warning["values"]}
+    assert classes == {"7", "19"}, "the German flour and salt"
     with pytest.raises(InvalidInputError, match="No tax rate fits"):
         run(columbia, PreviewOrder, draft={"items": [{"sku": "salt", "quantity": 1}]})
