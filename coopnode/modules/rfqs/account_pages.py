@@ -12,7 +12,6 @@ from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.rfqs import company_requests, forms
-from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
 from coopnode.node.catalog.member_names import resolve_current_member
 from coopnode.node.catalog.queries import CatalogReader
@@ -36,13 +35,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     def build_list(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
         sites = saved_details.list_addresses(tx, access.company.account_id)
         return {
-            "rfqs": requests.list_rfqs(tx, context, access.company.account_id),
+            "rfqs": company_requests.list_rfqs(tx, context, access),
             "sellers": forms.list_sellers(catalog),
             "sites": [(str(key), f"{site.name}, {site.street}, {site.city}") for key, site in sites.items()],
         }
 
     def build_comparison(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        rfq = requests.load_rfq(tx, context, access.company.account_id, request.match_info["id"])
+        rfq = company_requests.load_rfq(tx, context, access, request.match_info["id"])
         return {
             "rfq": company_requests.mark_ordered(tx, rfq),
             "purchases": {

@@ -14,6 +14,7 @@ from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.rfqs import comparison
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import RfqView, SendRfq
@@ -59,17 +60,32 @@ def send_rfq(
     return requests.send_rfq(mailbox, request, sellers, customer, company, email)
 
 
+def list_rfqs(tx: Transaction, context: NodeContext, access: CompanyAccess) -> list[RfqView]:
+    """Return the latest RFQs that a user may see."""
+    return requests.list_rfqs(tx, context, access.company.account_id, _get_requester_filter(access))
+
+
+def load_rfq(tx: Transaction, context: NodeContext, access: CompanyAccess, reference: str) -> RfqView:
+    """Return an RFQ that a user may see. Raises NotFoundError."""
+    return requests.load_rfq(tx, context, access.company.account_id, reference, _get_requester_filter(access))
+
+
+def _get_requester_filter(access: CompanyAccess) -> str:
+    """As with purchases, a mere requester sees only their own."""
+    return "" if access.has_role(~CompanyRole.REQUESTER) else access.user.email
+
+
 def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: str) -> None:
     """Close an RFQ. Purchases that were made from it continue. Raises NodeError."""
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
-    mailbox = MessageBox(tx, context)
-    requests.close_rfq(mailbox, access.company.account_id, reference)
+    load_rfq(tx, context, access, reference)  # checks that the user may see it
+    requests.close_rfq(MessageBox(tx, context), access.company.account_id, reference)
 
 
 def send_message(tx: Transaction, context: NodeContext, user_id: int, reference: str, order_id: str, text: str) -> None:
     """Write to one of an RFQ's sellers. Raises NodeError."""
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
-    answers = requests.load_rfq(tx, context, access.company.account_id, reference).answers
+    answers = load_rfq(tx, context, access, reference).answers
     if all(answer.order != order_id for answer in answers):
         raise NotFoundError("Order not found.")
     if not text.strip():
@@ -105,7 +121,7 @@ def accept_quote(
     Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
     """
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
-    answers = requests.load_rfq(tx, context, access.company.account_id, reference).answers
+    answers = load_rfq(tx, context, access, reference).answers
     answer = next((row for row in answers if row.quote and row.quote.id == quote_id and row.status == "quoted"), None)
     if answer is None:
         raise NodeError("This quote has changed or expired. Nothing was ordered.", status=409, code="quote_changed")

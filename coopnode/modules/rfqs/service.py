@@ -94,20 +94,20 @@ def send_rfq(
     return rfq_id
 
 
-def list_rfqs(tx: Transaction, context: NodeContext, account_id: int) -> list[RfqView]:
-    """Return a buyer's latest RFQs."""
+def list_rfqs(tx: Transaction, context: NodeContext, account_id: int, requester: str = "") -> list[RfqView]:
+    """Return a buyer's latest RFQs, or only those that one *requester* has sent."""
     return [
         load_rfq(tx, context, account_id, rfq_id.hex())
-        for rfq_id in tx.table(SentRfqTable).list_ids(account_id, MAX_LISTED_RFQS)
+        for rfq_id in tx.table(SentRfqTable).list_ids(account_id, MAX_LISTED_RFQS, requester=requester)
     ]
 
 
-def load_rfq(tx: Transaction, context: NodeContext, account_id: int, reference: str) -> RfqView:
-    """Return one of a buyer's RFQs by its ID in hex. Raises NotFoundError."""
+def load_rfq(tx: Transaction, context: NodeContext, account_id: int, reference: str, requester: str = "") -> RfqView:
+    """Return one of a buyer's RFQs by its ID in hex; with *requester*, only one of theirs. Raises NotFoundError."""
     rfq_id = order_operations.parse_message_id(reference)
     rows = tx.table(OrderTable).list_by_cart(rfq_id)
     sent = tx.table(SentRfqTable).get(rows[0].thread_id) if rows else None
-    if sent is None or sent.account_id != account_id:
+    if sent is None or sent.account_id != account_id or requester not in ("", sent.requester):
         raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
     return build_view(tx, context, rfq_id, rows)
 

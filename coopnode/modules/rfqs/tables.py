@@ -88,12 +88,12 @@ class SentRfqTable(FeatureTable):
         """Return the request for quotation in an order thread, or None."""
         return self._select_one(SentRfqRow, "WHERE thread = ?", (thread_id,))
 
-    def list_ids(self, account_id: int, limit: int = 2**31 - 1, since_ms: int = 0) -> list[bytes]:
-        """Return the IDs of a buyer's latest requests for quotation, newest first."""
+    def list_ids(self, account_id: int, limit: int = 2**31 - 1, since_ms: int = 0, requester: str = "") -> list[bytes]:
+        """Return the IDs of a buyer's latest requests for quotation, or only one *requester*'s, newest first."""
         rows = self._execute(
             "SELECT DISTINCT rfq_id, created_at_ms FROM sent_rfqs WHERE account_id = ? AND created_at_ms >= ?"
-            " ORDER BY created_at_ms DESC, rfq_id LIMIT ?",
-            (account_id, since_ms, limit),
+            " AND (requester = ? OR ? = '') ORDER BY created_at_ms DESC, rfq_id LIMIT ?",
+            (account_id, since_ms, requester, requester, limit),
         )
         return [row[0] for row in rows]
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import PurchaseStatus
 from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs import service as requests
@@ -141,3 +142,22 @@ def test_open_request_is_an_obligation_and_its_quote_is_retained(
     assert list_obligations(seller, "rfqs") == list_obligations(home, "rfqs") == []
     env.act(lambda tx, _: retention.purge_expired_guests(MessageBox(tx, home)))
     assert env.call(lambda tx, _: requests.list_rfqs(tx, home, env.company.account_id)) == []
+
+
+def test_requester_cannot_see_or_act_on_a_colleagues_request(env: CompanyEnvironment) -> None:
+    sellers = [env.shop.net["anna"].member_id]
+    rfq = env.act(rfqs.send_rfq, env.user_ids[ADMIN], SendRfq((), "Gifts", ITEMS), sellers, 0).hex()
+    quote(env, "anna", FLOUR_LINE)
+    send(env)
+
+    def count_visible(email: str) -> int:
+        access = env.call(lambda tx, _: users.require_access(tx, env.user_ids[email]))
+        return len(env.call(rfqs.list_rfqs, access))
+
+    assert [count_visible(email) for email in (RITA, ABE, ADMIN)] == [1, 2, 2]
+    with pytest.raises(NotFoundError):
+        env.act(rfqs.accept_quote, env.user_ids[RITA], rfq, get_quote_id(env, rfq))
+    with pytest.raises(NotFoundError):
+        env.act(rfqs.send_message, env.user_ids[RITA], rfq, view(env, rfq).answers[0].order, "Hello")
+    with pytest.raises(NotFoundError):
+        env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
