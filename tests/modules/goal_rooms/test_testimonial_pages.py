@@ -38,7 +38,7 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
             make_testimonial_record(sign_testimonial(net, "bert", "anna", by="anna", goal="Forged")),
         )
         page = parse_page(await node.get(f"/members/{anna}"))
-        for text in ("Testimonials", "5,200.5 → 2,500 kWh", "(target: 2,600)", "not measured"):
+        for text in ("Testimonials", "5,200.5 → 2,500 kWh", "(target: 2,600)", "not measured", "Nobody checks"):
             assert text in page.text
         assert ("Guest via bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
         member = await node.json(f"/api/v1/members/{anna}")
