@@ -94,6 +94,12 @@ class CompanyCheckout(Struct, frozen=True):
         access = users.find_access(tx, user_id)
         return access is not None and can_view(access, self.row)
 
+    def can_view_collective_invoices(self, tx: Transaction, email: str) -> bool:
+        """Return whether an address is the company's billing address, or that of a user who sees all orders."""
+        company = tx.table(CompanyTable).get(self.row.account_id)
+        addresses = {user.email for user in users.list_active_users(tx, self.row.account_id, ~CompanyRole.REQUESTER)}
+        return company is not None and email.lower() in {company.email.lower(), *addresses}
+
     def authorize_change(self, tx: Transaction, context: NodeContext, user_id: int) -> None:
         """Raise NodeError unless the user may accept a quote or amendment that the purchase did not cover.
 

@@ -179,6 +179,21 @@ def load_documents(tx: Transaction, account_id: int, order: CompanyOrder) -> dic
     return documents
 
 
+def has_collective_invoice(tx: Transaction, account_id: int, order: CompanyOrder) -> bool:
+    """Return whether any of an order's invoices can state other orders too."""
+    if not order.is_imported:
+        return any(map(archive.is_collective, load_order(tx, order.thread_id).invoices))
+    # Only the numbers were exported.
+    summaries = tx.table(CompanyTable).list_past_orders(account_id)
+    others = (msgspec.json.decode(summary, type=CompanyOrder) for summary in summaries)
+    return any(
+        other.seller == order.seller
+        and other.thread_id != order.thread_id
+        and set(other.invoices) & set(order.invoices)
+        for other in others
+    )
+
+
 def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
     """Total the binding orders. Currencies are never converted, so there is one summary for each."""
     by_currency: dict[str, list[PurchasedOrder]] = {}

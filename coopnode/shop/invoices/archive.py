@@ -135,9 +135,14 @@ def list_retained(tx: Transaction, context: NodeContext, order: OrderState) -> d
     return retained
 
 
+def is_collective(issued: OrderInvoice) -> bool:
+    """Return whether a document is a collective invoice, whose files can state other orders too."""
+    return not issued.credited_invoice and "collective" in issued.body
+
+
 def _load_private_part(tx: Transaction, issued: OrderInvoice) -> dict[str, Any]:
     """Return the private part with a document's files. Those of a collective invoice are with its first order."""
-    collective = {} if issued.credited_invoice else issued.body.get("collective", {})
+    collective = issued.body["collective"] if is_collective(issued) else {}
     own = tx.messages.get(issued.message_id)
     stored = tx.messages.get(collective["document"]) if "document" in collective else own
     if own is None or stored is None:

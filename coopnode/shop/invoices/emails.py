@@ -48,7 +48,9 @@ def queue_billing_email(
     emails.queue_email(tx, context, email, key=f"billing {event_id}", thread_id=message.thread_id)
 
 
-def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> Iterator[tuple[str, bytes]]:
+def iter_attachments(
+    mailbox: MessageBox, thread_id: bytes, event_id: str, *, with_collective: bool = True
+) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of the PDF that an event issued; for a reminder, those of the open invoices."""
     if load := ATTACHMENTS.find(event_id):
         yield from (file for file in load(mailbox, thread_id) if len(file[1]) <= MAX_ATTACHED_BYTES)
@@ -58,6 +60,8 @@ def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> It
     documents = [issued for issued in (*order.invoices, *order.credit_notes) if issued.message_id.hex() == event_id]
     size = 0
     for issued in documents or [invoice for invoice, _open_minor in list_open_invoices(order)]:
+        if archive.is_collective(issued) and not with_collective:
+            continue
         with suppress(NotFoundError):
             content = archive.load_file(mailbox.tx, issued, DocumentFormat.PDF)
             if (size := size + len(content)) > MAX_ATTACHED_BYTES or not content.startswith(b"%PDF-"):

@@ -19,6 +19,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import email_limits
+from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.shop.buyers.guests.email_limits import EmailTopic
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
@@ -138,12 +139,17 @@ def _build_guest_email(
         if email is None:
             return None
         is_from_seller = len(rows) == 1 and kind not in _JOINT_EVENTS
+        purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
+        with_collective = purchase is None or purchase.can_view_collective_invoices(tx, customer.email)
+        files = iter_attachments(
+            MessageBox(tx, context), notice.thread_id, billing_event_id, with_collective=with_collective
+        )
         notification = OutgoingNotification(
             get_notification_id(notice),
             {"text": render_text(email.content), "event": kind},
             email.subject,
             attachments=email.attachments,
-            files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
+            files=tuple(files),
             content=email.content,
             brand=load_brand(tx, context, rows[0].member_id, url) if is_from_seller else None,
         )

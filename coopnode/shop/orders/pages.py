@@ -34,11 +34,12 @@ from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import AWAITING_SELLER
 from coopnode.shop.cart.pages.cart import prepare_payment
+from coopnode.shop.invoices.archive import is_collective, list_ignored
 from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import order_file
 from coopnode.shop.orders.operations import check_version, load_order
-from coopnode.shop.orders.tables.orders import GUEST_SIDE
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.payments.transfer_download import respond_with_transfer_file
@@ -237,8 +238,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
 
+        session = await buyer_auth.find_session(request)
+
         def find_thread_id(tx: Transaction) -> bytes:
-            return checkout.get_checkout_order(tx, node.context, access_token, order).thread_id
+            row = checkout.get_checkout_order(tx, node.context, access_token, order)
+            if request.match_info["kind"] == "invoice" and session is not None:
+                _check_invoice_access(tx, row, request.match_info["number"], session.user.email)
+            return row.thread_id
 
         return mark_private(await render_document(node, request, find_thread_id, f"/order/{access_token}#{order}"))
 
@@ -273,6 +279,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.get("/order/{access_token}/{order}/{kind:order|confirmation}", show_document)
     yield web.get("/order/{access_token}/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document)
     yield web.get("/cart/erased", show_erased)
+
+
+def _check_invoice_access(tx: Transaction, row: OrderRow, number: str, email: str) -> None:
+    """Raise NodeError (403) if an invoice can state colleagues' orders that a company's user may not see."""
+    purchase = guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id)
+    if purchase is None or purchase.can_view_collective_invoices(tx, email):
+        return
+    order = load_order(tx, row.thread_id)
+    if any(issued.number == number and is_collective(issued) for issued in (*order.invoices, *list_ignored(tx, order))):
+        raise NodeError("This monthly invoice is for your whole company, so ask accounts payable about it.", status=403)
 
 
 def _is_pending(order: CheckoutOrderView) -> bool:

@@ -9,12 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.companies import suppliers
 from coopnode.modules.companies.tables import CompanyTable
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices import archive
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.notifications.channels import EmailChannel
-from tests.modules.companies.company_environment import RITA, CompanyEnvironment, create_company_environment
-from tests.modules.trade_accounts.trade_environment import load_invoice_file
+from tests.modules.companies.company_environment import ADMIN, RITA, CompanyEnvironment, create_company_environment
+from tests.modules.trade_accounts.trade_environment import load_invoice_file, set_terms
+from tests.support.companies import ADDRESS
 from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
 
@@ -51,6 +54,21 @@ def test_billing_address_gets_each_document(env: CompanyEnvironment, recipients:
         env.shop.send_event("anna", order, action, **{"lines": [[0, 1]]} if action == "credit_note" else {})
         issued = load_invoice_file(env.shop, "anna", order, kind, "pdf")
         assert take_attachments(env) == [(address, issued) for address in recipients]
+
+
+@pytest.mark.parametrize("requester", [RITA, ADMIN])
+def test_monthly_invoice_reaches_only_those_who_see_all_orders(env: CompanyEnvironment, requester: str) -> None:
+    env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
+    env.act(suppliers.apply_to_sellers, env.user_ids[ADMIN], ["anna"])
+    set_terms(env.shop, ADDRESS.name, credit_limit="20", monthly_invoice=True)
+    env.buy_flour(requester, 2)
+    order = env.list_sales()[0]["id"]
+    env.shop.send_event("anna", order, "shipment")
+    recipients = [BILLING] if requester == RITA else [ADMIN, BILLING]
+    env.shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer=ADDRESS.name)
+    assert [address for address, _pdf in take_attachments(env)] == recipients
+    env.shop.send_event("anna", order, "payment_reminder")
+    assert [address for address, _pdf in take_attachments(env)] == recipients
 
 
 @pytest.mark.parametrize(("start", "size"), [(b"MZ", 9), (b"%PDF-", 5_000_000)])

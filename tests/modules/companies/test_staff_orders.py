@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from pathlib import Path
 from typing import Any
 
 from coopnode.modules.companies import spend, suppliers, transfer
-from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice, SetCustomerTerms
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder
+from coopnode.shop.orders.rpc_schemas import CreateOrder, ListOrders, PreviewOrder, SubmitOrderAction
 from tests.modules.companies.company_environment import ADMIN, create_company_environment
-from tests.modules.companies.company_shop import ADA, DETAILS, PATH, RITA, coop, set_up_company, shop
+from tests.modules.companies.company_shop import ADA, DETAILS, PATH, RITA, coop, open_checkout, set_up_company, shop
 from tests.modules.trade_accounts.trade_environment import set_terms
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.companies import get_user
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 
@@ -102,3 +105,21 @@ def test_only_the_home_sites_phone_orders_are_known_and_they_move_along(tmp_path
     company, _user_id = move_to("bert", copy_admin_id)
     assert list_totals(company.account_id) == [900]
     env.shop.net.close()
+
+
+async def test_requester_cannot_open_a_monthly_invoice(shop: RunningNode) -> None:
+    ada, rita = await open_account(shop)
+    await shop.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS, exemption_reason="Small business")
+    await shop.perform(rpc(SetCustomerTerms), customer=NAME, monthly_invoice=True)
+    await ada.submit(f"{PATH}/users", email=RITA, roles="1")
+    form = await open_checkout(rita)
+    assert (await rita.post("/cart/checkout", form)).status == 303
+    (sale,) = (await shop.perform(rpc(ListOrders), side="seller"))["orders"]
+    await shop.perform(rpc(SubmitOrderAction), order=sale["id"], action="shipment", data={})
+    await enter_order(shop, is_handed_over=True)
+    await shop.perform(rpc(IssueMonthlyInvoice), customer=NAME)
+
+    order_path = f"/order/{form['access_token']}"
+    invoice = re.findall(f'"({order_path}/[0-9a-f]+/invoice/[^"?]+)', (await ada.get(order_path)).text)[0]
+    for path in (invoice, f"{invoice}?format=pdf", f"{PATH}/orders/1/invoices.zip"):
+        assert [(await browser.get(path)).status for browser in (ada, rita)] == [200, 403]

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import service, spend, users
 from coopnode.modules.companies.account_pages import settings_pages
@@ -141,10 +141,17 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Download a purchase's invoices."""
 
         def build_zip(tx: Transaction) -> bytes:
-            purchase = service.require_purchase(
-                tx, users.require_access(tx, session.user.user_id), _get_number(request)
-            )
-            return spend.build_invoice_zip(tx, spend.list_orders(tx, CatalogReader(tx, context), [purchase]))
+            access = users.require_access(tx, session.user.user_id)
+            purchase = service.require_purchase(tx, access, _get_number(request))
+            orders = spend.list_orders(tx, CatalogReader(tx, context), [purchase])
+            if not service.CompanyCheckout(purchase).can_view_collective_invoices(tx, access.user.email):
+                own = [pair for pair in orders if not spend.has_collective_invoice(tx, purchase.account_id, pair[1])]
+                if orders and not own:
+                    raise NodeError(
+                        "This monthly invoice is for your whole company, so ask accounts payable about it.", status=403
+                    )
+                orders = own
+            return spend.build_invoice_zip(tx, orders)
 
         return download_response(await node.read(build_zip), "invoices.zip", "application/zip")
 

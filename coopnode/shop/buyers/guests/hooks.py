@@ -22,6 +22,9 @@ class BusinessCheckout(Protocol):
     def can_view(self, tx: Transaction, user_id: int) -> bool:
         """Return whether a signed-in buyer may see its orders."""
 
+    def can_view_collective_invoices(self, tx: Transaction, email: str) -> bool:
+        """Return whether the owner of an address may see invoices that also state other checkouts' orders."""
+
     def authorize_change(self, tx: Transaction, context: NodeContext, user_id: int) -> None:
         """Raise NodeError unless a signed-in buyer may accept the sellers' open quotes and amendments."""
 
