@@ -245,7 +245,7 @@ def _has_left_unpaid(order: OrderState) -> bool:
     """Return whether the buyer has goods that they should have paid for by then, such as a higher final weight."""
     if order.payment_method is None or payment_status.is_settled_separately(order) or order.pending_amendment:
         return False
-    has_goods = payment_status.have_goods_left(order) and not payment_status.is_awaiting_handover(order)
+    has_goods = payment_status.has_buyer_goods(order) and not payment_status.is_awaiting_handover(order)
     return has_goods and payment_status.get_debt_minor(order) > 0
 
 

@@ -458,3 +458,12 @@ def test_counter_sale_records_how_it_was_paid(env: OrderEnvironment, method: str
     order = enter(env, 1, is_paid=True, is_handed_over=True, paid_by=method)
     order = run(env, SubmitOrderAction, order=order["id"], action="refund", data={"amount_minor": 50})
     assert [row["method"] for row in order["payment"]["transactions"]] == [method, method]
+
+
+def test_completed_pickup_stays_on_the_list_until_it_is_paid(env: OrderEnvironment) -> None:
+    order = run(env, CreateOrder, items=[{"sku": "flour", "quantity": 1}])["id"]
+    run(env, SubmitOrderAction, order=order, action="shipment", data={"status": "ready"}, side="seller")
+    run(env, SubmitOrderAction, order=order, action="invoice", side="seller")
+    completed = run(env, SubmitOrderAction, order=order, action="complete", side="seller")
+    assert completed["next_action"] == "confirm_payment"
+    assert run(env, SubmitOrderAction, order=order, action="confirm_payment", side="seller")["next_action"] == ""
