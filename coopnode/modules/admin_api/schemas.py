@@ -450,6 +450,7 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     exempt_tax: Annotated[str, describe_field("The one tax that it covers.")] = ""
     correct_stock: Annotated[bool, describe_field("Raise the stock if it is too low. Needs stock:write.")] = False
     is_backorder: Annotated[bool, describe_field("Owe what the stock lacks. Needs stock:write.")] = False
+    addition_to: Annotated[str, describe_field("An order whose withdrawn change sets the highest prices.")] = ""
     occurred_at_ms: _OccurredAt = None
 
 

@@ -432,6 +432,11 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The customer's order or job number, for the invoice."""
     is_backorder: bool = False
     """What the stock lacks is owed, and the next goods receipt covers it first."""
+    addition_to: str = ""
+    """An order whose change you have just withdrawn. The goods that it added cost at most what it proposed.
+
+    This replaces `idempotency_key`: each change can be ordered once.
+    """
 
     def list_permissions(self) -> list[Permission]:
         """A discount, the payment, the handover and exceeding the stock need their own permissions."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from fractions import Fraction
 
 import msgspec
 
@@ -29,9 +30,10 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.crypto.discount_codes import normalize_code
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders import events
+from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState, compute_quote_total, replace_price, sum_by_sku
+from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total, replace_price, sum_by_sku
 from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
 from coopnode.shop.buyers.guests import expiry
@@ -54,7 +56,7 @@ from coopnode.shop.orders import (
     sending,
     stalled_orders,
 )
-from coopnode.shop.orders.amendments.drafts import discount_line
+from coopnode.shop.orders.amendments.drafts import discount_line, get_goods_minor
 from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
@@ -90,6 +92,9 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         raise InvalidInputError("Confirm that the customer has paid, or leave this empty.").for_field("paid_by")
     mailbox = MessageBox(tx, context)
     key = request.idempotency_key or context.env.random_bytes(16).hex()
+    if request.addition_to:
+        _, proposal = _load_withdrawn_proposal(tx, request.addition_to)
+        key = f"addition {proposal.message.message_id.hex()}"
     secret = derive_secret(context.keys, f"staff order {key}")[:32]
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
     if repeatable.order is not None:
@@ -148,6 +153,8 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
         raise _build_credit_error()
     if not order.number:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
+    if request.addition_to:
+        _keep_proposed_prices(mailbox, thread_id, request.addition_to)
     try:
         discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
         if discount_minor or discount_bp:
@@ -155,6 +162,41 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
     except InvalidInputError as error:
         raise error.for_field("discount") from None
     return thread_id
+
+
+def _load_withdrawn_proposal(tx: Transaction, name: str) -> tuple[OrderState, OrderEvent]:
+    """Return a sale and its latest change. Raises InvalidInputError unless that was proposed and then dropped."""
+    order = operations.load_order(tx, operations.find_order(tx, name, OrderSide.SELLER).thread_id)
+    kinds = (OrderEventKind.AMEND, OrderEventKind.REJECT_AMENDMENT)
+    changes = [event for event in order.history if event.kind in kinds and event.reason is None]
+    if [event.kind for event in changes[-2:]] != list(kinds):
+        raise InvalidInputError("This order has changed. Check its current status.")
+    return order, changes[-2]
+
+
+def _keep_proposed_prices(mailbox: MessageBox, thread_id: bytes, original_name: str) -> None:
+    """Discount each product to what the withdrawn change would have added to the original order."""
+    original, proposal = _load_withdrawn_proposal(mailbox.tx, original_name)
+    with sending.checking_event():
+        proposed = preview_amendment(original, proposal.body)
+    order = operations.load_order(mailbox.tx, thread_id)
+    before = _sum_goods(original)
+    after = _sum_goods(proposed)
+    for sku, quantity in _sum_goods(order).items():
+        added = after.get(sku, 0) - before.get(sku, 0)
+        if added <= 0:
+            continue
+        agreed_minor = max(0, get_goods_minor(proposed, sku) - get_goods_minor(original, sku))
+        excess_per_unit = Fraction(get_goods_minor(order, sku)) / quantity - agreed_minor / added
+        discount_minor = round(excess_per_unit * min(quantity, added))
+        if discount_minor > 0:
+            send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor, discount_sku=sku))
+
+
+def _sum_goods(order: OrderState) -> dict[str, Fraction]:
+    """Return the billed quantity of each SKU, without deposits."""
+    quantities = sum_by_sku((line.quoted["sku"], line.quantity) for line in order.total.lines if not line.is_deposit)
+    return {sku: Fraction(quantity) for sku, quantity in quantities.items() if quantity}
 
 
 def _build_credit_error() -> InvalidInputError:

@@ -145,6 +145,7 @@ def _to_addition_form(order: OrderView) -> Form:
         **to_form_values(order.customer),
         "shipping_method": method.name if method and method.kind != "pickup" else "",
         "delivery_date": order.delivery_date,
+        "addition_to": order.id,
         "note": _("Belongs with order {number}.", number=order.number),
     }
     lines = order.pending_amendment.lines if order.pending_amendment else ()
