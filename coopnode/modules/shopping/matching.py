@@ -13,7 +13,7 @@ from functools import partial
 
 from msgspec import Struct, structs
 
-from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
+from coopnode.modules.shopping import allergies, food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
 from coopnode.modules.shopping.match_models import (
     SKIP_LINE,
@@ -103,10 +103,12 @@ class ShoppingListMatcher:
             match = self.match_line(tx, catalog, other_line, preference, filters)
             # Preferences are stored under the words as parsed.
             return replace(match, line=replace(other_line, words=line.words))
+        avoided = allergies.find_avoided_allergens(line.raw)
         scored = [
             ScoredProduct(product, candidate.score)
             for candidate in candidates
-            if (product := _build_product(required, candidate)) is not None
+            if not allergies.declares_any(candidate.listing, avoided)
+            and (product := _build_product(required, candidate)) is not None
         ]
         products = [
             self._add_other_offers(tx, catalog, required, readings, product, filters)
@@ -116,7 +118,8 @@ class ShoppingListMatcher:
         numbers = {product.number for product in products}
         for number in chosen - numbers:  # Chosen under other words, or ranked too low to be retrieved.
             products.extend(self._load_chosen_product(tx, catalog, required, number, filters))
-        products = propose_product(products, preference)
+        # Another seller's offer, or an earlier choice, may declare what the search result does not.
+        products = propose_product(_drop_allergens(products, avoided), preference)
         is_stale = bool(chosen) and not any(MatchReason.CHOSEN in product.reasons for product in products)
         return LineMatch(line, required, tuple(products[:MAX_PRODUCTS]), preference, is_stale)
 
@@ -196,6 +199,15 @@ class ShoppingListMatcher:
         offers = tuple(share_first_page(offers, MAX_CHEAPEST_OFFERS, lambda offer: offer.member_id))
         near = sorted(offers[MAX_CHEAPEST_OFFERS:], key=lambda offer: offer.distance_m or 0)
         return (*offers[:MAX_CHEAPEST_OFFERS], *near[:MAX_NEAREST_OFFERS])
+
+
+def _drop_allergens(products: Sequence[MatchedProduct], avoided: frozenset[str]) -> list[MatchedProduct]:
+    """Return the products for which no offer declares an avoided allergen."""
+    return [
+        product
+        for product in products
+        if not any(allergies.declares_any(offer.listing, avoided) for offer in product.offers)
+    ]
 
 
 def _ends_search(score: MatchScore, text: str) -> bool:

@@ -35,7 +35,7 @@ _ALLERGEN_SYNONYMS = {
     "lupin": "lupine, lupinen",
     "molluscs": "mollusks, weichtiere, mollusques",
 }
-_ALLERGENS_BY_NAME = {
+ALLERGENS_BY_NAME = {
     name.casefold(): code for code, names in _ALLERGEN_SYNONYMS.items() for name in (code, *names.split(", "))
 }
 _NO_ALLERGENS = frozenset({"", "-", "none", "keine", "aucun"})
@@ -49,11 +49,11 @@ def parse_allergens(text: str) -> list[str]:
     names = {
         " ".join(name.split()) for name in re.split(r"[,;|/\n()]", text.casefold().replace("œ", "oe"))
     } - _NO_ALLERGENS
-    if unknown := names - _ALLERGENS_BY_NAME.keys():
+    if unknown := names - ALLERGENS_BY_NAME.keys():
         raise ParseError(
             "'{text}' is not an allergen: use {choices}", text=min(unknown)[:40], choices=", ".join(ALLERGENS)
         )
-    return sorted({_ALLERGENS_BY_NAME[name] for name in names}, key=ALLERGENS.index)
+    return sorted({ALLERGENS_BY_NAME[name] for name in names}, key=ALLERGENS.index)
 
 
 class DetailField(Struct, frozen=True):

@@ -1,0 +1,58 @@
+"""Tests for list lines that name an allergy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
+from tests.support.web_harness import LocalCoop, listing_record
+
+pytestmark = pytest.mark.quick
+
+PRODUCTS = {
+    "Luxury muesli": {"allergens": ["gluten", "nuts"]},
+    "Fruit muesli": {"allergens": ["gluten"], "allergen_traces": ["peanuts"]},
+    "Nut-free muesli": {"allergens": ["gluten"]},
+    "Lactose-free milk": {"allergens": ["milk"]},
+}
+
+
+def create_coop(path: Path) -> LocalCoop:
+    coop = LocalCoop(path)
+    (shop,) = coop.create("Wholefoods")
+    shop.publish_records(
+        [
+            listing_record(f"p{number}", title, language="en", **fields, **PRICED)
+            for number, (title, fields) in enumerate(PRODUCTS.items())
+        ]
+    )
+    coop.sync()
+    return coop
+
+
+@pytest.fixture(scope="module")
+def wholefoods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario]:
+    with open_scenario(tmp_path_factory.mktemp("wholefoods"), create_coop) as scenario:
+        yield scenario
+
+
+@pytest.mark.parametrize(
+    ("text", "titles"),
+    [
+        ("muesli (nut allergy)", {"Nut-free muesli"}),
+        ("muesli (Sam is allergic to sesame and nuts)", {"Nut-free muesli"}),
+        ("muesli without nuts", {"Nut-free muesli"}),
+        ("muesli (Nussallergie)", {"Nut-free muesli"}),
+        ("muesli (allergique aux fruits à coque)", {"Nut-free muesli"}),
+        ("muesli (peanut allergy)", {"Luxury muesli", "Nut-free muesli"}),
+        ("muesli (wheat allergy)", set()),
+        ("muesli", {"Luxury muesli", "Fruit muesli", "Nut-free muesli"}),
+        ("milk (nut allergy)", {"Lactose-free milk"}),
+        ("milk without lactose", {"Lactose-free milk"}),
+    ],
+)
+def test_declared_allergens_are_not_offered(wholefoods: ShoppingScenario, text: str, titles: set[str]) -> None:
+    assert {product.best_offer.listing["title"] for product in wholefoods.match_text(text).products} == titles
