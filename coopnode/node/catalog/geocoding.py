@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from msgspec import Struct
@@ -23,6 +23,7 @@ _COORDINATE_PATTERNS = tuple(
         (r"([+-]?)(\d{1,3})(?:,(\d{1,20}))?", r"\s*[;\s]\s*"),  # Decimal commas.
     )
 )
+_FULL_POSTCODE = compile_lazily(r"\b([A-Z]{1,2}\d[A-Z\d]?) ?\d[A-Z][A-Z\d]\b", re.IGNORECASE)
 _MAX_TEXT_LENGTH = 200
 _POSTAL_AREA_CHARS = 2
 """Postal codes that share this many characters are near each other in most countries."""
@@ -58,12 +59,20 @@ def parse_coordinates(text: str) -> tuple[int, int] | None:
     )
 
 
-def locate_town(text: str, members: Iterable[Mapping[str, Any]], postcode: str = "") -> tuple[int, int] | None:
+def locate_town(text: str, members: Collection[Mapping[str, Any]], postcode: str = "") -> tuple[int, int] | None:
     """Return the centroid of the members whose name or address contains all words of *text*.
 
     A *postcode* tells towns of the same name apart: only members count whose own begins in the same way.
     Returns None if no member matches or the matches are too far apart.
     """
+    if point := _locate_words(text, members, postcode):
+        return point
+    # A full British or Canadian postal code covers a few houses, so members share only its first half.
+    district = _FULL_POSTCODE.sub(r"\1", text)
+    return None if district == text else _locate_words(district, members, postcode)
+
+
+def _locate_words(text: str, members: Iterable[Mapping[str, Any]], postcode: str) -> tuple[int, int] | None:
     query_words = set(split_words(text))
     profiles = [member["profile"] for member in members if "place" in member["profile"]]
     for word in split_words(postcode)[:1]:

@@ -239,3 +239,9 @@ async def test_changed_quantity_is_shown_before_it_is_bought(shop: RunningNode) 
     assert [shared[name].split(":")[2] for name in ("pick0", "pick1")] == ["3", "4"]
     for text in ("0", "-1", "many", "9" * 12):
         assert (await post_list(shop, **form, quantity0=text)).status == 400
+
+
+async def test_unknown_starting_point_keeps_the_list(shop: RunningNode) -> None:
+    link = encoded_list(parse_page(await post_list(shop, text="3 kg wheat flour for Sam")))
+    response = await shop.request("POST", "/list/plan", data={"list": link, "near": "Atlantis"})
+    assert "3 kg wheat flour for Sam" in parse_page(response, 400).text

@@ -61,3 +61,10 @@ def test_town_is_located_from_member_addresses() -> None:
 
 def test_ambiguous_town_name_is_not_resolved() -> None:
     assert geocoding.locate_town("neustadt", [make_member("Neustadt"), make_member("Neustadt", 500_000_000)]) is None
+
+
+def test_full_postal_code_falls_back_to_its_district() -> None:
+    members = [make_member("12 Kirkgate, Otley LS21 3HJ"), make_member("9 Main St, Nelson V1L 4H7", 490_000_000)]
+    for text, town in (("LS21 1BG", "Otley"), ("ls211bg", "Otley"), ("LS21 1BG Otley", "Otley"), ("V1L 2B3", "Nelson")):
+        assert geocoding.locate_town(text, members) == geocoding.locate_town(town, members) is not None
+    assert geocoding.locate_town("LS2 1BG", members) is None

@@ -141,7 +141,12 @@ async def render_list_form(
     error: NodeError | None = None,
 ) -> web.Response:
     """Show the shopping list form, with the text of a rejected *form*. A shared link is posted to the path *action*."""
-    values: Json = {"text": _get_text(form or {}, "text"), "shared_link_action": action}
+    form = form or {}
+    text = _get_text(form, "text")
+    if "text" not in form and (link := _get_text(form, "list")):
+        with suppress(InvalidInputError):
+            text = models.decode_list_link(link).text
+    values: Json = {"text": text, "shared_link_action": action}
     if error is not None:
         values["errors"] = FormErrors.of(translate_message(error))
     template = "shop/shopping_list.html"
