@@ -70,23 +70,22 @@ def order_route(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     }
     stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
     if len(stops) == len(order.request["stops"]):
-        buyer_automation.place_order(
-            mailbox, thread_id, order, method_index, _choose_day(mailbox.tx, thread_id, order, method_index)
-        )
+        day = _choose_day(mailbox.tx, thread_id, order, method_index)
+        buyer_automation.place_order(mailbox, thread_id, order, method_index, delivery_date=day)
     elif stops:
         _send(mailbox, thread_id, order, {**order.request, "stops": stops})
     else:
         _send(mailbox, thread_id, order, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT.id})
 
 
-def _choose_day(tx: Transaction, thread_id: bytes, route: OrderState, method_index: int) -> EventBody:
-    """Return the field for the first day, from the requested one, by which all goods can be picked up; or {}."""
+def _choose_day(tx: Transaction, thread_id: bytes, route: OrderState, method_index: int) -> str:
+    """Return the first day, from the requested one, by which all goods can be picked up; "" if there are no days."""
     offered = get_quoted_days(route.quote, method_index)
     if offered is None:
-        return {}
+        return ""
     pickup_days = (get_delivery_day(stop)[0] for stop in _load_stop_orders(tx, thread_id, route).values())
     earliest = max([(route.request or {}).get("delivery_date", ""), *pickup_days])
-    return {"delivery_date": next((day for day in offered.dates if day >= earliest), offered.dates[-1])}
+    return next((day for day in offered.dates if day >= earliest), offered.dates[-1])
 
 
 def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:

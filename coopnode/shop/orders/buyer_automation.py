@@ -419,8 +419,12 @@ def place_order(
     order: OrderState,
     method_index: int,
     extra_fields: Mapping[str, Any] | None = None,
+    *,
+    delivery_date: str = "",
 ) -> DirectMessage:
     """Place the quoted order with one of its shipping methods and the stored customer data.
+
+    *extra_fields* are a person's choices. An automatic order has none, but may name one of the quote's days.
 
     Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
     """
@@ -451,7 +455,7 @@ def place_order(
     body |= _choose_payment_method(order.quote, body, authorization)
     # A person may answer days later. An automatic order is in time if the request was, which the seller checks.
     offered = order if extra_fields is None else delivery_days.drop_closed_days(mailbox.tx, mailbox.context, order)
-    if day := delivery_days.choose_date(offered, method_index, str(body.pop("delivery_date", ""))):
+    if day := delivery_days.choose_date(offered, method_index, str(body.pop("delivery_date", delivery_date))):
         body["delivery_date"] = day
     private = {} if authorization is None else json.loads(authorization.private)
     if "text" in private:

@@ -167,6 +167,8 @@ def _was_sent_before(order: OrderState, cutoff_ms: int) -> bool:
     """Return whether the buyer ordered before a cut-off, or would have if the seller had quoted in time."""
     kinds = (OrderEventKind.REQUEST_QUOTE, OrderEventKind.QUOTE, OrderEventKind.PLACE_ORDER)
     in_time = [event.kind for event in iter_events(order, *kinds) if event.message.sent_at_ms < cutoff_ms]
+    if "stops" in (order.request or {}):  # A combined delivery is placed only once all its sellers have answered.
+        return bool(in_time)
     return bool(in_time) and in_time[-1] is not OrderEventKind.QUOTE
 
 

@@ -24,6 +24,8 @@ def get_delivery_day(order: OrderState) -> tuple[str, str]:
     days = get_quoted_days(order.quote, placement.get("shipping_method", -1))
     if moved := get_moved_day(order):
         return moved, days.hours if days else ""
+    if days is None and "collector" in placement:  # Without fixed days, the carrier comes on the delivery day.
+        return _parse_day((order.request or {}).get("delivery_date")), ""
     day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
 
@@ -43,8 +45,14 @@ def get_moved_day(order: OrderState) -> str:
 def get_new_day(event: OrderEvent) -> str:
     """Return the day to which the seller moved an order with this event, or ""."""
     if event.kind is OrderEventKind.COMMENT and event.side is OrderSide.SELLER and event.reason is None:
-        day = str(event.body.get("delivery_date"))
-        with suppress(ValueError):  # Release 0.3 accepts any value here, so a bad one must not void the comment.
-            if str(date.fromisoformat(day)) == day:
-                return day
+        # Release 0.3 accepts any value here, so a bad one must not void the comment.
+        return _parse_day(event.body.get("delivery_date"))
+    return ""
+
+
+def _parse_day(value: object) -> str:
+    """Return a day that another node has sent as YYYY-MM-DD, or "" if it is malformed."""
+    with suppress(ValueError):
+        if date.fromisoformat(str(value)).isoformat() == value:
+            return str(value)
     return ""

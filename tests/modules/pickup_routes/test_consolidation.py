@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -93,7 +94,7 @@ def test_no_route_for_pickup_or_unknown_destination(post: FakeTransport) -> None
     assert estimate_with_route(post.net, {})[1] is None, "a route needs a destination"
 
 
-def order_with_route(post: FakeTransport, discount_minor: int = 0, goods_minor: int = 500) -> None:
+def order_with_route(post: FakeTransport, discount_minor: int = 0, goods_minor: int = 500, day: str = "") -> None:
     net = post.net
     parts, route = estimate_with_route(net, DESTINATION)
     parts = consolidation.apply_consolidation(parts, route)
@@ -104,6 +105,7 @@ def order_with_route(post: FakeTransport, discount_minor: int = 0, goods_minor: 
     ]
     limit = PriceLimit(route.route.cost_minor - discount_minor, "EUR")
     shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), limit, route.stops))
+    shares = [replace(share, delivery_date=day) for share in shares]
     customer = CUSTOMER | {"phone": "041 000 00 00"}
     post.execute(
         "carl", checkout.check_out, access_token="x" * 28, drafts=shares, customer=customer, destination=DESTINATION
@@ -302,6 +304,40 @@ def test_delivery_day_is_not_before_a_pickup_day(post: FakeTransport) -> None:
     order_with_route(post)
     day = get_guest_orders(post)[0]["delivery_date"]
     assert [stop["date"] for stop in post.net.run_operation("hub", rpc(GetDeliveryList), date=day)["stops"]] == [day]
+
+
+def order_while_anna_is_away(post: FakeTransport, hours: int) -> None:
+    """Order on Friday morning for Saturday, whose orders close at noon."""
+    net = post.net
+    net.run_operation("hub", rpc(SetDeliveryDays), method="cargo bike", weekdays=[2, 6], time_zone="UTC")
+    net.offline.add("anna")
+    order_with_route(post, day="2027-01-16")
+    net.clock.tick(hours * 60)
+    net.offline.remove("anna")
+    for name in ("carl", "anna"):
+        post.retry_now(name)
+    post.deliver_all()
+
+
+def test_carrier_decides_about_the_day_if_a_seller_answers_after_the_cutoff(post: FakeTransport) -> None:
+    order_while_anna_is_away(post, hours=22)
+    assert [order["status"] for order in get_guest_orders(post)] == ["accepted", "accepted", "ordered"]
+    post.execute("hub", rpc(SubmitOrderAction), order=get_guest_orders(post)[2]["id"], action="accept", data={})
+    assert get_delivery(post)["delivery_date"] == "2027-01-16"
+    assert get_stops(post) == [("anna", "preparing"), ("bert", "preparing")]
+
+
+def test_buyer_chooses_another_day_if_a_seller_answers_after_the_delivery(post: FakeTransport) -> None:
+    order_while_anna_is_away(post, hours=70)
+    *stops, delivery = get_guest_orders(post)
+    assert [order["status"] for order in stops] == ["accepted", "accepted"]
+    assert (delivery["status"], delivery["quote"]["unavailable_date"]) == ("quoted", "2027-01-16")
+    assert "place_order" in delivery["allowed_actions"]
+
+
+def test_seller_without_fixed_days_learns_when_the_carrier_comes(post: FakeTransport) -> None:
+    order_while_anna_is_away(post, hours=1)
+    assert post.net.run_operation("bert", rpc(GetOrder), order="2027-00001")["delivery_date"] == "2027-01-16"
 
 
 def test_joint_payment_is_collected_on_the_delivery_until_that_is_canceled(post: FakeTransport) -> None:

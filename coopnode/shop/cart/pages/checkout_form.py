@@ -133,6 +133,8 @@ class CheckoutReview:
         if part.collector and (pickup := part.shipping_methods[part.selected_method].delivery_days):
             # The carrier collects as late as possible, so that the goods are fresh.
             return max((day for day in pickup.dates if day <= self.route_date), default="")
+        if part.collector:
+            return self.route_date
         days = self.get_fixed_days(part)
         chosen = self.dates.get(part.member, "")
         return chosen if days is not None and chosen in days.dates else ""
