@@ -52,8 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _parse_form(form: Form) -> rpc_schemas.SetDiscount:
     audience, _, criterion = form.get("audience", MEMBERS).partition(":")
-    skus = tuple(sku.strip() for sku in form.get("skus", "").split(",") if sku.strip())
-    return parse_form(rpc_schemas.SetDiscount, form, audience=audience, criterion=criterion, skus=skus)
+    return parse_form(rpc_schemas.SetDiscount, form, audience=audience, criterion=criterion)
 
 
 def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) -> Form:
@@ -69,7 +68,7 @@ def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) ->
         "currency": currency if price is None else price.currency,
         "category": " > ".join(discount.category),
         "tag": discount.tag,
-        "skus": ", ".join(discount.skus),
+        "skus": "\n".join(discount.skus),
         "min_quantity": str(discount.min_quantity or ""),
         "applies_to_tiers": "1" if discount.applies_to_tiers else "",
         "until": discount.until,

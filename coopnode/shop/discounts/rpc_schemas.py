@@ -62,7 +62,7 @@ class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
     category: Annotated[str, Input("Category", max_length=500)] = ""
     """A category path, such as "Food > Bread"."""
     tag: Annotated[str, Input("Tag", max_length=100)] = ""
-    skus: Annotated[tuple[str, ...], Input("SKUs", max_length=5000)] = ()
+    skus: Annotated[tuple[str, ...], Input("SKUs")] = ()
     min_quantity: Annotated[str, Input("Minimum quantity", max_length=9)] = ""
     applies_to_tiers: bool = False
     until: Annotated[str, Input("End date", "date")] = ""

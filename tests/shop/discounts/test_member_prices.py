@@ -141,6 +141,12 @@ async def test_catalog_ignoring_the_viewer_would_leak_prices(
     assert reveals_discount(await node.get(f"/listing/{anna}/flour"))
 
 
+async def test_discount_form_keeps_skus_that_contain_commas(member: AdminSession) -> None:
+    skus = "SCREW-4,5\nNUT-4"
+    assert (await member.post_form("/admin/discounts", name="Screws", percent="5", skus=skus)).status == 303
+    assert f">{skus}</textarea>" in (await member.get("/admin/discounts?name=Screws")).text
+
+
 async def test_discount_form_creates_and_removes_a_discount(member: AdminSession, anna: str) -> None:
     fields = {"name": "For Anna", "percent": "7.5", "until": "2999-12-31"}
     assert (await member.post_form("/admin/discounts", **fields)).status == 303
