@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 
 from coopnode.common import features
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.p2p.messaging.send_receive import INBOX_JOB, MessageBox, MessageHandler, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -380,7 +380,8 @@ def run_order_tasks(mailbox: MessageBox) -> None:
             messages = map(messages_module.decode_direct_message, mailbox.tx.messages.list_thread(deferred.thread_id))
             authors = {get_party_member_id(message.author) for message in messages}
             for member_id in authors - {mailbox.context.member_id} or authors:
-                mailbox.context.publisher.report_data_loss(mailbox.tx, member_id)
+                if not mailbox.tx.jobs.count(kind=INBOX_JOB, member_id=member_id):  # Otherwise, they still have it.
+                    mailbox.context.publisher.report_data_loss(mailbox.tx, member_id)
         with mailbox.isolate(events.ORDER_MESSAGE_KIND, deferred.thread_id):
             handle_order_thread(mailbox, deferred.thread_id)
 

@@ -9,9 +9,14 @@ from unittest.mock import patch
 
 import pytest
 
-from coopnode.node.p2p.messaging import outbox
-from coopnode.shop.orders import handlers, treasury_reporting
+from coopnode.node.p2p.messaging import delivery, outbox
+from coopnode.node.p2p.messaging.send_receive import INBOX_JOB
+from coopnode.node.state.isolation import set_aside
+from coopnode.node.state.publisher import NUMBER_SERIES_KEY
+from coopnode.shop.orders import handlers, seller_automation, treasury_reporting
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
+from tests.node.p2p.messaging.builders import make_envelope, make_message
 from tests.node.state.failures import failing, get_failures
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.served_members import serve_member
@@ -72,3 +77,33 @@ async def test_failing_incoming_message_is_reported_and_not_acknowledged(market:
         assert get_failures(shop.node.context) == {("inbox", market.net["bert"].member_id)}
         await shop.node.delivery_loop.receive(envelopes)
         assert get_failures(shop.node.context) == set()
+
+
+async def test_message_is_kept_if_only_the_automatic_reply_fails(market: OrderEnvironment) -> None:
+    market.post.is_lost = lambda *_: True
+    thread_id = bytes.fromhex(market.buy())
+    envelopes = list(dict.fromkeys(data for _, _, data in market.post.sent))
+    async with serve_member(market.net, "anna") as shop:
+        context = shop.node.context
+        with failing(seller_automation, "advance_seller_order", lambda *_: True):
+            assert [status for status, _ in await shop.node.delivery_loop.receive(envelopes)] == ["received"]
+            await shop.node.write(delivery.run_message_maintenance, context)
+        assert get_failures(context) == {("thread", market.net["bert"].member_id)}
+        assert (await shop.node.read(load_order, thread_id)).status == "requested"
+        await shop.node.write(delivery.run_message_maintenance, context)
+        assert get_failures(context) == set()
+        assert (await shop.node.read(load_order, thread_id)).status == "quoted"
+
+
+@pytest.mark.parametrize("is_refused", [True, False])
+def test_missing_message_counts_as_lost_unless_it_was_refused(market: OrderEnvironment, *, is_refused: bool) -> None:
+    anna, bert = market.net["anna"], market.net["bert"]
+    thread_id = bytes.fromhex(market.buy(price_limit=None))
+    later = make_message(bert, anna, thread_id, {"event": "comment", "text": "Hello"}, number=2, read=1)
+    market.post.receive("anna", [make_envelope(later, bert, anna)])
+    if is_refused:
+        anna.context.write(lambda tx: set_aside(tx, INBOX_JOB, "1", ZeroDivisionError(), 0, member_id=bert.member_id))
+    market.net.clock.tick(11)
+    market.post.run_maintenance("anna")
+    has_new_series = anna.context.database.read(lambda tx: tx.meta.get_int(NUMBER_SERIES_KEY)) > 0
+    assert has_new_series != is_refused

@@ -294,10 +294,14 @@ class MessageDeliveryService:
                 raise
         return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
 
-    async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[send_receive.DeliveryResult]:
-        results = await self._host.run_action(
-            lambda tx: send_receive.MessageBox(tx, self._host.context).receive(envelopes, from_relay=from_relay)
-        )
+    async def _receive_batch(
+        self, envelopes: list[bytes], *, from_relay: bool, postpone_replies: bool = False
+    ) -> list[send_receive.DeliveryResult]:
+        def receive(tx: Transaction) -> list[send_receive.DeliveryResult]:
+            mailbox = send_receive.MessageBox(tx, self._host.context, postpone_replies=postpone_replies)
+            return mailbox.receive(envelopes, from_relay=from_relay)
+
+        results = await self._host.run_action(receive)
         for data, (status, _) in zip(envelopes, results, strict=True):
             if status == messaging_envelopes.STORED:
                 for arrived in self.pollers.get(messaging_envelopes.decode_packet(data).recipient_id, ()):
@@ -305,13 +309,20 @@ class MessageDeliveryService:
         return results
 
     async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> send_receive.DeliveryResult:
-        try:
-            return (await self._receive_batch([envelope], from_relay=from_relay))[0]
-        except Exception as error:
-            if is_storage_failure(error):
-                raise
-            await self._host.write_without_sync(partial(_set_envelope_aside, self._host.context, envelope, error))
-            return STATUS_FAILED, b"internal error on the receiving node; its operator can find the cause in the log"
+        """Receive one message. If only the automatic reply fails, keep the message and reply later."""
+        for postpone_replies in (False, True):
+            try:
+                results = await self._receive_batch(
+                    [envelope], from_relay=from_relay, postpone_replies=postpone_replies
+                )
+            except Exception as error:
+                if is_storage_failure(error):
+                    raise
+                failure = error
+            else:
+                return results[0]
+        await self._host.write_without_sync(partial(_set_envelope_aside, self._host.context, envelope, failure))
+        return STATUS_FAILED, b"internal error on the receiving node; its operator can find the cause in the log"
 
 
 def _read_outbox(

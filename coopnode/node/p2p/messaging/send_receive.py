@@ -138,9 +138,11 @@ def load_thread(tx: Transaction, thread_id: bytes) -> MessageThread:
 class MessageBox:
     """Sends and receives direct messages within one transaction."""
 
-    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+    def __init__(self, tx: Transaction, context: NodeContext, *, postpone_replies: bool = False) -> None:
+        """With *postpone_replies*, handlers leave their automatic replies to `MessageHandler.process_pending`."""
         self.tx = tx
         self.context = context
+        self._postpones_replies = postpone_replies
         self._relay = MessageRelay(tx, context)
         self._pending_threads: list[tuple[str, bytes]] = []
         self._is_processing = False
@@ -172,12 +174,14 @@ class MessageBox:
     def can_auto_reply(self) -> bool:
         """Whether this node may currently send automatic replies to direct messages."""
         elapsed_ms = self.context.env.now_ms() - self.tx.meta.get_int(RESTORED_AT_KEY)
-        return self.can_send and not 0 <= elapsed_ms < RECOVERY_GRACE_MS
+        return self.can_send and not self._postpones_replies and not 0 <= elapsed_ms < RECOVERY_GRACE_MS
 
     def can_auto_reply_in(self, thread_id: bytes) -> bool:
         """Like `can_auto_reply`, but also true just after a restore for a thread of which nothing can be lost."""
-        if self.can_auto_reply or not self.can_send:
-            return self.can_send
+        if self.can_auto_reply:
+            return True
+        if not self.can_send or self._postpones_replies:
+            return False
         thread = load_thread(self.tx, thread_id)
         first = thread.first_message
         if first is None:
