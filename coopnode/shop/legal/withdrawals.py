@@ -86,9 +86,7 @@ def submit_withdrawal(
     thread = load_thread(mailbox.tx, row.thread_id)
     order = loading.reduce_thread(thread)
     if order is None or thread.has_gaps:
-        raise InvalidInputError(
-            "This order's history is still being recovered after a restore from backup. Try again later."
-        )
+        raise InvalidInputError("Some of this order's messages have not arrived yet. Try again later.")
     if not can_withdraw(order):
         raise InvalidInputError("Nothing is left of this order to withdraw from.")
     if lines and not order.number:

@@ -466,9 +466,7 @@ def send_order_event(
     thread = load_thread(mailbox.tx, thread_id)
     order = load_order(mailbox.tx, thread_id)
     if thread.has_gaps:
-        raise InvalidInputError(
-            "This order's history is still being recovered after a restore from backup. Try again later."
-        )
+        raise InvalidInputError("Some of this order's messages have not arrived yet. Try again later.")
     hooks.check_order_event.run_with_disabled(mailbox.tx, hooks.LocalOrder(mailbox, thread_id, order, side), kind)
     if kind is OrderEventKind.REPORT_PAYMENT and order.is_centrally_billed:
         raise InvalidInputError(

@@ -100,7 +100,7 @@ def load_sale(tx: Transaction, context: NodeContext, thread_id: bytes) -> OrderS
     """Return the complete state of one of this member's sales. Raises NotFoundError or NodeError."""
     thread = load_thread(tx, thread_id)
     if thread.has_gaps:  # a missing message could be the very payment
-        raise NodeError("This order's history is still being recovered after a restore from backup. Try again later.")
+        raise NodeError("Some of this order's messages have not arrived yet. Try again later.")
     order = loading.reduce_thread(thread)
     if order is None or order.seller != make_party_id(context.member_id):
         raise NotFoundError("Order not found.")

@@ -93,7 +93,7 @@ def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, mon
         return state.next_numbers[messages.make_party_id(anna.member_id)]
 
     assert deliver(market, "anna", make_envelope(late, bert, anna)) == messaging_envelopes.RECEIVED
-    with pytest.raises(Exception, match="still being recovered"):
+    with pytest.raises(Exception, match="have not arrived yet"):
         market.send_event("anna", order, "comment", text="Which one?")
     assert next_number() == 1
     monkeypatch.setattr(MessageThread, "has_gaps", False)
