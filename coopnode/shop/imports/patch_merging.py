@@ -93,9 +93,20 @@ def _keep_content(current: Json, title_content: Json) -> Json:
     return title_content if title_content and content == find_title_content(current["title"]) else content
 
 
+def _keep_uploads(current: Json, fields: Json) -> Json:
+    """Add a product's uploaded images to a complete listing that names none. Another system cannot know them."""
+    if "images" in fields or "images" not in current:
+        return fields
+    count = len(current["images"])
+    alts = current.get("image_alts", [])[:count]
+    if "image_alts" in fields:
+        alts = [*alts, *[""] * (count - len(alts)), *fields["image_alts"]]
+    return fields | {"images": current["images"]} | ({"image_alts": alts} if alts else {})
+
+
 def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) -> Json:
     if complete_fields == ALL_FIELDS and "title" in fields:
-        return fields
+        return _keep_uploads(current, fields)
     listing = {name: value for name, value in current.items() if name not in complete_fields or name == "title"}
     if NOT_TAXABLE in complete_fields and current.get("tax_class") == NOT_TAXABLE:
         listing.pop("tax_class", None)
