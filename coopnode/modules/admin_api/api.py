@@ -48,6 +48,9 @@ from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable
 
 LAST_USED_INTERVAL_MS = 60_000
 
+MAX_FILE_BODY_BYTES = 8 * 1024 * 1024
+"""For a request with a file as its `content`. Other writes wait while the file is imported."""
+
 
 class _ParsedRequest(msgspec.Struct, frozen=True):
     endpoint: AdminEndpoint[Any]
@@ -118,6 +121,8 @@ async def _parse_request(
     elif endpoint.body_type is ImageInput:  # Decoding a photo must not hold the write lock.
         image = await parse_json_body(request, ImageInput, MAX_IMAGE_BYTES * 3 // 2)
         params = ImageInput(sku=image.sku, content=await uploader.store(BytesIO(image.content)))
+    elif "content" in endpoint.body_type.__struct_fields__:
+        params = await parse_json_body(request, endpoint.body_type, MAX_FILE_BODY_BYTES)
     else:
         params = await parse_json_body(request, endpoint.body_type)
     if endpoint.is_mutating and (key := request.headers.get("Idempotency-Key")) is not None:

@@ -146,6 +146,10 @@ ADD_IMAGE = _declare(
     "add_image", "POST /product-images", [AddListing],
     "Add a photo to a product.", AdminProduct, schemas.ImageInput,
 )
+SET_IMAGES = _declare(
+    "set_images", "PUT /product-images", [AddListing],
+    "Reorder a product's photos, and remove those that are not named.", AdminProduct, schemas.ImageOrderInput,
+)
 LIST_STOCK = _declare(
     "list_stock", "GET /stock", [web_operations.ListStockLevels],
     "List stock levels.", schemas.StockLevelPage, schemas.AdminProductListRequest,

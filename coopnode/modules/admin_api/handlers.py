@@ -184,6 +184,20 @@ def _add_image(call: ApiCall, body: schemas.ImageInput) -> AdminProduct:
     return _load_product(call, body.sku)
 
 
+def _set_images(call: ApiCall, body: schemas.ImageOrderInput) -> AdminProduct:
+    listing = call.execute(GetInventoryItem(body.sku)).listing
+    uploads = listing.get("images", [])
+    positions = {digest.hex(): position for position, digest in enumerate(uploads)}
+    if unknown := [name for name in body.images if name not in positions]:
+        raise InvalidInputError("This product has no photo '{name}'. Upload it first.", name=truncate_input(unknown[0]))
+    kept = [positions[name] for name in dict.fromkeys(body.images)]
+    alts = listing.get("image_alts", [])
+    kept_alts = [alts[position] if position < len(alts) else "" for position in kept] + alts[len(uploads) :]
+    listing |= {"images": [uploads[position] for position in kept], "image_alts": kept_alts if any(kept_alts) else []}
+    call.execute(AddListing(body.sku, {name: value for name, value in listing.items() if value != []}))
+    return _load_product(call, body.sku)
+
+
 def _list_stock(call: ApiCall, query: schemas.AdminProductListRequest) -> schemas.StockLevelPage:
     items, cursor = _list_inventory(call, query)
     return schemas.StockLevelPage(levels=_to_stock_levels(call, items), next_cursor=cursor)
@@ -537,6 +551,7 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
         sku=call.execute(RemoveListing(call.path["sku"])).sku
     ),
     endpoints.ADD_IMAGE: _add_image,
+    endpoints.SET_IMAGES: _set_images,
     endpoints.LIST_STOCK: _list_stock,
     endpoints.GET_STOCK: lambda call, _: _load_stock(call, [call.path["sku"]])[0],
     endpoints.SET_STOCK: _set_stock,

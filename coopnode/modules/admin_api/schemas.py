@@ -221,7 +221,7 @@ class StockBatchResult(ApiResponse, frozen=True, kw_only=True):
 class ImportInput(AdminInput, frozen=True, kw_only=True):
     """A product file in any supported text format, such as CSV."""
 
-    content: str
+    content: Annotated[str, describe_field("The file as text, not base64. The request may have 8 MB.")]
     complete: Annotated[bool, describe_field("The file is the complete range: withdraw the other products.")] = False
     dry_run: Annotated[bool, describe_field("Only report what would change.")] = False
     ignored_columns: Annotated[tuple[str, ...], describe_field("Unread columns that need no confirmation.")] = ()
@@ -422,6 +422,13 @@ class ImageInput(AdminInput, frozen=True, kw_only=True):
 
     sku: str
     content: Annotated[bytes, describe_field("A JPEG, PNG, WebP, GIF or HEIC file of up to 12 MB, in base64.")]
+
+
+class ImageOrderInput(AdminInput, frozen=True, kw_only=True):
+    """The uploaded photos that a product keeps."""
+
+    sku: str
+    images: Annotated[list[str], describe_field("Hashes from the product's `images`, the main photo first.")]
 
 
 class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fields=True):

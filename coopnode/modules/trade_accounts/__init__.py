@@ -17,6 +17,7 @@ MODULE = Module(
     },
     messages={"price_lists.handlers": ["price_list"], "handlers": ["trade_account"]},
     admin_routes={"admin": ["/admin/customers", "/admin/suppliers"], "price_lists.admin": ["/admin/price-lists"]},
+    admin_api=["price_lists.rpc_schemas"],
     menu=[
         MenuEntry("orders", Message("Business customers"), "/admin/customers", "invoices:read"),
         MenuEntry("products", Message("Price lists"), "/admin/price-lists", "customer_prices:read"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from decimal import Decimal
 from typing import Any
 from urllib.parse import quote
@@ -386,3 +387,44 @@ async def test_new_order_takes_every_field_of_the_form(market: OrderEnvironment)
         assert "flour" in (await shop.call("POST /orders", order)).json()["detail"]
         assert (await shop.json("POST /orders", order | {"is_backorder": True}))["status"] == "accepted"
         assert (await get_quantities(shop))["flour"] == 0
+
+
+async def test_photos_outlast_an_import_until_they_are_removed(market: OrderEnvironment) -> None:
+    first, second = b"a" * 32, b"b" * 32
+    urls = {"image_urls": ["https://mill.example/oats.jpg"]}
+    async with serve_shop(market) as shop:
+
+        async def get_photos() -> tuple[Any, Any]:
+            listing = (await shop.server.node.execute(GetInventoryItem("oats"))).listing
+            return listing.get("images"), listing.get("image_alts")
+
+        photos = {"images": [first, second], "image_alts": ["Front"]}
+        await shop.server.node.execute(AddListing("oats", {"title": "Oats"} | photos))
+        row: dict[str, Any] = {"sku": "oats", "listing": {"title": "Oats"}}
+        assert (await shop.json("POST /imports", {"content": json.dumps(row)}))["unchanged"] == 1
+        row["listing"] |= urls | {"image_alts": ["Field"]}
+        await shop.json("POST /imports", {"content": json.dumps(row)})
+        assert await get_photos() == ([first, second], ["Front", "", "Field"])
+        assert (await shop.call("PUT /product-images", {"sku": "oats", "images": ["cc"]})).status == 400
+        await shop.json("PUT /product-images", {"sku": "oats", "images": [second.hex(), first.hex()]})
+        assert await get_photos() == ([second, first], ["", "Front", "Field"])
+        await shop.json("PUT /product-images", {"sku": "oats", "images": []})
+        assert await get_photos() == (None, ["Field"])
+
+
+async def test_import_may_be_larger_than_other_requests(market: OrderEnvironment) -> None:
+    rows = (json.dumps({"sku": f"s{n}", "listing": {"title": f"Screw {n}", "text": "x" * 2_000}}) for n in range(150))
+    async with serve_shop(market) as shop:
+        assert (await shop.json("POST /imports", {"content": "\n".join(rows)}))["created"] == 150
+
+
+async def test_price_list_is_replaced_whole_or_not_at_all(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.json("POST /price-lists", {"name": "Cafes", "content": "sku,net_price\nflour,2.00\n"})
+        await shop.json("POST /price-lists", {"name": "Cafes", "content": "sku,price\nflour,1.90\nrye,1.00\n"})
+        refused = await shop.call("POST /price-lists", {"name": "Cafes", "content": "sku,price\nflour,cheap\n"})
+        assert "Row 2" in refused.json()["detail"]
+        (saved,) = (await shop.json("GET /price-lists"))["price_lists"]
+        assert (saved["line_count"], saved["tax_included"]) == (2, False)
+        (problem,) = (await shop.json("GET /price-list-problems?name=Cafes"))["problems"]
+        assert problem["examples"] == ["rye"]

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import tempfile
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
+from pathlib import Path
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, parsing_input, truncate_input
 from coopnode.modules.trade_accounts.price_lists import contracts, files, handlers
@@ -29,6 +31,7 @@ from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
 from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.shop.imports.code_tables import InvalidRowsError
 
 _MAX_EXAMPLES = 5
 
@@ -39,6 +42,27 @@ def import_list(tx: Transaction, context: NodeContext, request: schemas.ImportPr
     if request.customers is not None:
         tx.table(PriceListTable).set_customers(row.list_id, _parse_customers(tx, context, request.customers))
     return _send_list(tx, context, row)
+
+
+def upload_list(tx: Transaction, context: NodeContext, request: schemas.UploadPriceList) -> schemas.PriceListView:
+    """Import CSV text. A list keeps its currency and tax basis unless the text states them. Raises NodeError."""
+    previous = tx.table(PriceListTable).get(context.member_id, " ".join(request.name.split()))
+    with tempfile.TemporaryDirectory(prefix="coopnode-") as directory:
+        file = Path(directory) / "API upload"
+        file.write_bytes(request.content.encode())
+        try:
+            parsed = files.read_price_list(file, (previous or context.config).currency)
+        except InvalidRowsError as error:
+            problems = "; ".join(row.translate() for row in error.rows)
+            raise InvalidInputError("Nothing was changed. Invalid rows: {problems}.", problems=problems) from error
+    tax_included = parsed.tax_included
+    if tax_included is None and previous is not None:
+        tax_included = previous.tax_included
+    return import_list(
+        tx,
+        context,
+        schemas.ImportPriceList(request.name, parsed.lines, parsed.currency, tax_included, request.customers),
+    )
 
 
 def set_customers(
@@ -264,6 +288,7 @@ def _parse_customers(tx: Transaction, context: NodeContext, texts: Iterable[str]
 
 OPERATIONS = (
     mutation(schemas.ImportPriceList, import_list),
+    mutation(schemas.UploadPriceList, upload_list),
     mutation(schemas.SetPriceListCustomers, set_customers),
     mutation(schemas.AddPriceListLine, add_line),
     mutation(schemas.RemovePriceList, remove_list),

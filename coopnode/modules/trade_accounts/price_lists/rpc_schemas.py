@@ -84,6 +84,7 @@ class ListPriceLists(RpcRequest[PriceListOverview], tag="price_list.list"):
     """List the price lists that you give and receive."""
 
     permission = Permission.CUSTOMER_PRICES_READ
+    http = "GET /price-lists"
 
 
 class GetPriceList(RpcRequest[PriceListPage], tag="price_list.show"):
@@ -104,6 +105,18 @@ class ImportPriceList(RpcRequest[PriceListView], tag="price_list.import"):
     lines: list[PriceLine]
     currency: str
     tax_included: bool | None = None
+    customers: list[str] | None = None
+    """IDs or names. None keeps the current ones."""
+
+
+class UploadPriceList(RpcRequest[PriceListView], tag="price_list.upload"):
+    """Create a price list or replace all its lines from CSV text, and send it to its customers."""
+
+    permission = Permission.CUSTOMER_PRICES_WRITE
+    http = "POST /price-lists"
+    is_long_running: ClassVar[bool] = True
+    name: str
+    content: str
     customers: list[str] | None = None
     """IDs or names. None keeps the current ones."""
 
@@ -144,6 +157,7 @@ class CheckPriceList(RpcRequest[PriceListCheck], tag="price_list.check"):
     """Find the lines of a price list that have no effect on the current catalog."""
 
     permission = Permission.CUSTOMER_PRICES_READ
+    http = "GET /price-list-problems"
     is_long_running: ClassVar[bool] = True
     name: str
 
