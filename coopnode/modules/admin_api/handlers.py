@@ -57,16 +57,20 @@ from coopnode.shop.cart.models import validate_item_quantity
 from coopnode.shop.imports import runner
 from coopnode.shop.imports.pipeline import acquire_import_lock
 from coopnode.shop.imports.table_sources import UnreadableFileError
+from coopnode.shop.invoices import signed_accounts
+from coopnode.shop.invoices.archive import is_collective
 from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
-from coopnode.shop.invoices.tables import IssuedInvoiceTable
+from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.shop.orders import late_movements
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
+from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
 from coopnode.shop.orders.schemas import InvoiceFileRequest, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.webhooks.orders import find_sale, load_admin_order
 from coopnode.shop.webhooks.schemas import AdminOrder
@@ -478,6 +482,21 @@ def _update_shipment(call: ApiCall, body: schemas.ShipmentUpdateInput) -> AdminO
     raise NotFoundError("This order has no shipment '{number}'.", number=truncate_input(call.path["shipment"]))
 
 
+def _record_payment(call: ApiCall, body: schemas.PaymentInput) -> AdminOrder:
+    """Refuse to book other orders' shares of a monthly invoice as an overpayment of this one."""
+    order = order_operations.load_order(call.tx, bytes.fromhex(call.order_id))
+    due_minor = payment_status.get_amount_due_minor(order)
+    if (body.amount_minor or 0) > due_minor:
+        for invoice, _ in payment_status.list_open_invoices(order):
+            if is_collective(invoice) and invoice.body["collective"]["total_minor"] > invoice.total.total_minor:
+                raise NodeError(
+                    "Invoice {number} covers several orders. Record each one's share first, here {due_minor}.",
+                    number=invoice.number,
+                    due_minor=due_minor,
+                )
+    return _submit_event(OrderEventKind.CONFIRM_PAYMENT, call, body)
+
+
 def _refund_card(call: ApiCall, body: schemas.AmountInput) -> AdminOrder:
     call.execute(RefundCardPayment(call.order_id, body.amount_minor, body.expected_version))
     return get_order(call)
@@ -503,10 +522,19 @@ def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.
             issued_ms=row.issued_ms,
             due_ms=row.due_ms,
             total=PriceSchema.from_minor(row.total_minor, row.currency),
+            monthly_orders=_list_monthly_orders(call.tx, row),
         )
         for row in rows
     ]
     return schemas.AdminInvoicePage(invoices=invoices, next_cursor=cursor)
+
+
+def _list_monthly_orders(tx: Transaction, row: IssuedInvoiceRow) -> list[str]:
+    for invoice in order_operations.load_order(tx, row.thread_id).invoices:
+        if invoice.number == row.number and is_collective(invoice):
+            reference = signed_accounts.read_account(invoice.body).get("reference", "")
+            return [thread_id.hex() for thread_id in get_accounts(tx).list_collective_orders(reference)]
+    return []
 
 
 def _issue_invoice(call: ApiCall, body: schemas.InvoiceInput) -> AdminOrder:
@@ -582,7 +610,7 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.UPDATE_SHIPMENT: _update_shipment,
     endpoints.RECEIVE_RETURN: partial(_submit_event, OrderEventKind.RECEIVE_RETURN),
     endpoints.GET_PAYMENTS: lambda call, _: get_order(call).payment,
-    endpoints.RECORD_PAYMENT: partial(_submit_event, OrderEventKind.CONFIRM_PAYMENT),
+    endpoints.RECORD_PAYMENT: _record_payment,
     endpoints.RECORD_REFUND: partial(_submit_event, OrderEventKind.REFUND),
     endpoints.REFUND_CARD: _refund_card,
     endpoints.LIST_INVOICES: _list_invoices,

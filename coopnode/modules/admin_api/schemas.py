@@ -554,6 +554,9 @@ class AdminInvoice(ApiResponse, frozen=True, kw_only=True):
     issued_ms: TimestampMs
     due_ms: TimestampMs | None
     total: PriceSchema
+    monthly_orders: Annotated[
+        list[OrderId], describe_field("All orders on a monthly invoice that states a bank account. Pay each its share.")
+    ]
 
 
 class InvoiceListRequest(CursorRequest, frozen=True, kw_only=True):

@@ -11,11 +11,13 @@ from urllib.parse import quote
 import pytest
 
 from coopnode.modules.admin_api import schemas
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
 from coopnode.protocol.catalog import records
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData
 from tests.modules.admin_api.api_shop import ApiShop, serve_shop
+from tests.modules.trade_accounts.staff_orders import NAME, add_customer, enter_order
 from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
 
@@ -428,3 +430,17 @@ async def test_price_list_is_replaced_whole_or_not_at_all(market: OrderEnvironme
         assert (saved["line_count"], saved["tax_included"]) == (2, False)
         (problem,) = (await shop.json("GET /price-list-problems?name=Cafes"))["problems"]
         assert problem["examples"] == ["rye"]
+
+
+async def test_monthly_invoice_is_paid_in_shares(market: OrderEnvironment) -> None:
+    add_customer(market, credit_limit="100", monthly_invoice=True)
+    orders = [enter_order(market)["id"] for _ in range(2)]
+    async with serve_shop(market) as shop:
+        await shop.server.node.execute(IssueMonthlyInvoice(customer=NAME))
+        (invoice,) = (await shop.json("GET /invoices"))["invoices"]
+        assert sorted(invoice["monthly_orders"]) == sorted(orders)
+        total_minor = invoice["total"]["minor"]
+        assert (await shop.call(f"POST /orders/{orders[0]}/payments", {"amount_minor": total_minor})).status == 409
+        for order in orders:
+            share = {"amount_minor": total_minor // 2, "payment_id": "bank-1"}
+            assert (await shop.json(f"POST /orders/{order}/payments", share))["payment"]["status"] == "paid"
