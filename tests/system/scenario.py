@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -9,6 +10,7 @@ from itertools import permutations
 from pathlib import Path
 from random import Random
 
+from coopnode.node.p2p.messaging.send_receive import INBOX_JOB, THREAD_JOB
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from tests.system import accidents, checks, joint_sales, operators, trade, votes
 from tests.system.coop import Coop
@@ -65,7 +67,11 @@ def check_records(coop: Coop) -> None:
     for member in members:
         checks.check_books(coop, member)
         member.cli("minutes", "verify")
-        assert "Traceback" not in member.log.read_text(), f"{member} has logged an unexpected error"
+        log = member.log.read_text()
+        assert "Traceback" not in log, f"{member} has logged an unexpected error"
+        # A refusal by a business rule has no traceback, but it stalls an order just the same.
+        stalled = re.findall(rf"(?:{INBOX_JOB}|{THREAD_JOB}) job .* failed: .*", log)
+        assert not stalled, f"{member} could not handle messages: {stalled}"
     coop.clock.wait_for(lambda: len(set(map(checks.read_minutes, coop.list_voters(members)))) == 1, "equal minutes")
     coop.clock.jump(HOUR_MS)  # totals are published hourly
     for member in members:
