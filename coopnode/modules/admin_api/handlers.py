@@ -43,6 +43,7 @@ from coopnode.node.inventory.rpc_schemas import (
     VariantInput,
 )
 from coopnode.node.inventory.stock_changes import load_committed
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.runtime import registry
 from coopnode.node.runtime.actors import Actor, PermissionDeniedError
 from coopnode.node.state.context import NodeContext
@@ -67,6 +68,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
 from coopnode.shop.orders.schemas import InvoiceFileRequest, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -530,7 +532,8 @@ def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.
 
 
 def _list_monthly_orders(tx: Transaction, row: IssuedInvoiceRow) -> list[str]:
-    for invoice in order_operations.load_order(tx, row.thread_id).invoices:
+    order = reduce_thread(load_thread(tx, row.thread_id))
+    for invoice in order.invoices if order else ():
         if invoice.number == row.number and is_collective(invoice):
             reference = signed_accounts.read_account(invoice.body).get("reference", "")
             return [thread_id.hex() for thread_id in get_accounts(tx).list_collective_orders(reference)]
