@@ -833,7 +833,7 @@ async def test_refund_that_is_due_does_not_hold_up_the_rest_of_the_order(coop: C
     async with serve_member(coop.env.net, "anna") as node:
         admin = await log_in_admin(node)
         text = parse_page(await admin.get(f"/admin/orders/{cart.orders['anna']}")).text
-    assert text.index("Refund due") < text.index("More actions") < text.index("Fulfill items")
+    assert text.index("Refund due") < text.index("Fulfill items") < text.index("More actions")
 
 
 def test_paid_order_that_is_never_accepted_becomes_a_refund(coop: CollectingCoop) -> None:

@@ -11,17 +11,20 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from coopnode.common.permissions import Role
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData, GetOrder
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from tests.shop.orders.amending import amend, pick_up, stock_shop
 from tests.support import order_environment
-from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin, log_in_as
 from tests.support.html_pages import parse_page
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
@@ -329,3 +332,23 @@ async def test_count_below_open_orders_stops_sales_and_leads_to_the_shortage(
     shortage = parse_page(await anna.get(f"{path}&orders={orders[0]}"))
     assert "3" in shortage.attribute_values("input", "value")
     assert "need 4 more" in shortage.text
+
+
+@pytest.mark.parametrize(("is_announced", "step"), [(False, "Fulfill items"), (True, "Handed over")])
+async def test_prepaid_order_that_weighs_light_keeps_its_packing_step(
+    market: OrderEnvironment, is_announced: bool, step: str
+) -> None:
+    stock_shop(market)
+    order = pick_up(market, ("CHEESE", 1))
+    market.send_event("anna", order, "accept")
+    market.send_event("anna", order, "confirm_payment", amount_minor=2_490)
+    if is_announced:
+        order_environment.run(market, UpdateOrders, orders=[order], action="ready")
+    amend(market, order, ("CHEESE", "0.95"))
+    async with serve_member(market.net) as node:
+        sessions = [await log_in_admin(node), await log_in_as(node, Role.FULFILLMENT)]
+        owner, helper = [parse_page(await session.get(f"{ORDERS}/{order}")).text for session in sessions]
+    assert "has paid more than they owe" in owner
+    for text in (owner, helper):
+        assert step in text.partition("More actions")[0]
+        assert text.count("Fulfill items") == 1
