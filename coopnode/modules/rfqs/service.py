@@ -32,6 +32,7 @@ from coopnode.shop.orders import buyer_automation, descriptions
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.offers import MAX_VALID_DAYS
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments.views import build_payment_option, describe_payment_method
 from coopnode.shop.shipping.order_days import get_quoted_days
 
@@ -178,7 +179,7 @@ def build_quote(order: OrderState, requested: Sequence[comparison.RequestedItem]
         net_minor = sum(other.net_minor for other in total.lines if other.quoted["sku"] == sku)
         prices = (
             UnitPriceSchema.from_line(line.quoted, currency),
-            line.tax_included,
+            not has_tax_added(line.quoted),
             PriceSchema.from_minor(net_minor, currency),
         )
         item = OfferedItem(sku, line.quoted["title"], line.quantity, *prices, unit=get_measure_unit(line.quoted))

@@ -54,7 +54,8 @@ def _is_for_own_use(account: CustomerTerms, request: RequestBody) -> bool:
 
 def has_tax_added(line: QuoteLine) -> bool:
     """Return whether tax comes on top of a quote line's price. A tax-free line is net, but nothing is added to it."""
-    return not is_tax_included(line) and ("tax_bp" in line or "tax_category" not in line)
+    is_tax_free = line["tax_bp"] == 0 if "tax_bp" in line else "tax_category" in line
+    return not (is_tax_included(line) or is_tax_free)
 
 
 def is_taxed_at_residence(terms: SellerTerms, skus: Iterable[str], *, is_shipped: bool) -> bool:

@@ -178,7 +178,7 @@ def _render_price(item: ProductCard) -> str:
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
     if (unit := get_measure_unit(item)) and get_quantity_step(item) % 1 and "base_quantity" not in price:
         text += f" / {get_unit_symbol(unit)}"
-    if item.get("tax_included") is False and "tax_category" not in item:
+    if filters.is_plus_tax(item):
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'
     if deposit := filters.format_deposit(item):
         text += f' <span class="small muted">{_escape(deposit)}</span>'

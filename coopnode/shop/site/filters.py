@@ -139,6 +139,12 @@ def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
     return compute_total([(line, quantity)]).total_minor
 
 
+def is_plus_tax(listing: ListingView) -> bool:
+    """Return whether tax may come on top of a listed price. The rate of a tax class depends on the buyer's address."""
+    is_tax_free = "tax_category" in listing or (listing.get("tax_bp") == 0 and "tax_class" not in listing)
+    return not (listing.get("tax_included", True) or is_tax_free)
+
+
 def format_deposit(listing: ListingView, quantity: Quantity = 1) -> str:
     """Return the note on the deposit that belongs beside the price of *quantity* units, or "" if there is none."""
     price = listing["price"]
@@ -472,6 +478,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "local_datetime": i18n.format_local_datetime,
     "map_url": get_map_url,
     "member_status": format_member_status,
+    "is_plus_tax": is_plus_tax,
     "next_action": order_descriptions.get_next_action_label,
     "number": format_number,
     "with_unit": format_unbroken_quantity,

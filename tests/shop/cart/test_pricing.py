@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.shop.cart.guest_shop import MILL
@@ -84,3 +86,16 @@ async def test_cart_shows_the_tax_of_the_destination(shop: RunningNode) -> None:
     assert ("€18.19" in order, "€223.19" in order) == (True, True)
     await admin.post_form("/admin/taxes/remove", destination="US-NY")
     assert "8.875" not in parse_page(await admin.get("/admin/taxes")).text
+
+
+@pytest.mark.parametrize(("rate", "is_taxed"), [("0", False), ("7", True)])
+async def test_net_price_is_plus_tax_only_if_there_is_any(shop: RunningNode, rate: str, is_taxed: bool) -> None:
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
+    await admin.post_form("/admin/stock/product", title="Quail eggs", currency="EUR", sku0="eggs", price0="6", tax=rate)
+    await shop.wait_for_index()
+    await guest.post("/cart", {"add": f"{mill}:1:eggs", "quantity": "1"})
+    pages = [await guest.page(path) for path in ("/?q=quail", "/cart", "/cart/checkout")]
+    pages.append(await guest.page((await guest.check_out()).headers["Location"]))
+    assert ["plus tax" in page.text for page in pages] == [is_taxed] * 4

@@ -52,7 +52,7 @@ from coopnode.shop.products.search_urls import (
     list_result_categories,
     to_link,
 )
-from coopnode.shop.site.filters import get_gross_price_minor
+from coopnode.shop.site.filters import get_gross_price_minor, is_plus_tax
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES
 from coopnode.shop.site.identity import get_identity
@@ -433,5 +433,6 @@ def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
 def _add_tax(offer: ListingView, terms: SellerTerms) -> ListingView:
     """Return an offer with the rate to show, which is none where it depends on the buyer's state."""
     if terms.tax_origin.country in REGIONAL_TAX_COUNTRIES:
-        return omit_fields(offer, "tax_bp")
+        is_net_and_tax_free = offer.get("tax_included") is False and not is_plus_tax(offer)
+        return offer if is_net_and_tax_free else omit_fields(offer, "tax_bp")
     return offer | cast("ListingView", terms.get_default_tax(offer))
