@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _parse_form(form: Form) -> rpc_schemas.SetDiscount:
     audience, _, criterion = form.get("audience", MEMBERS).partition(":")
-    return parse_form(rpc_schemas.SetDiscount, form, audience=audience, criterion=criterion)
+    return parse_form(rpc_schemas.SetDiscount, form, audience=audience, criterion=criterion, allow_unknown_skus=False)
 
 
 def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) -> Form:

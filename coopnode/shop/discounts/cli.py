@@ -60,7 +60,10 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
         saved = state.execute(rpc_schemas.ListDiscounts()).discounts
         refuse_dropped_settings(request, saved)
     message = f"Saved discount '{name}'. It is visible to members only."
-    output.print_published(state.execute(request), message)
+    result = state.execute(request)
+    output.print_published(result, message)
+    for sku in result.unknown_skus:
+        output.print_note(f"'{sku}' is not in your shop. Publish it, or give each SKU its own --sku.")
 
 
 def _print_discounts(result: rpc_schemas.DiscountList) -> None:

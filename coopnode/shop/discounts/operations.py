@@ -38,7 +38,7 @@ MAX_CODES = 200
 """Keeps the collection small enough for every member's node to store."""
 
 
-def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDiscount) -> PublishResult:
+def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDiscount) -> schemas.SavedDiscount:
     """Create or replace a named discount from user input. Raises InvalidInputError."""
     audience = request.audience
     record = {"name": " ".join(request.name.split()), "audience": audience}
@@ -46,13 +46,16 @@ def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDisc
     criterion = request.criterion if audience == CRITERION else None
     record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request, context.config.zone)})
     _validate_discount(context, record)
+    if not request.allow_unknown_skus:
+        _require_known_skus(tx, context, request.skus)
     key = _make_key(request.name)
     existing = _load_own_discounts(tx, context)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
         raise InvalidInputError(
             "You already have the maximum of {limit} discounts. Remove one first.", limit=MAX_DISCOUNT_RULES
         )
-    return _save_discount(tx, context, key, record)
+    saved = _save_discount(tx, context, key, record)
+    return schemas.SavedDiscount(saved.publication, _list_unknown_skus(tx, context, request.skus))
 
 
 def remove_discount(tx: Transaction, context: NodeContext, request: schemas.RemoveDiscount) -> PublishResult:
@@ -112,6 +115,19 @@ def _parse_conditions(request: schemas.SetDiscount, zone: tzinfo) -> DiscountRul
         "applies_to_tiers": request.applies_to_tiers,
         "until_ms": parse_last_day_ms(last_day, zone, "until") if last_day else None,
     }
+
+
+def _list_unknown_skus(tx: Transaction, context: NodeContext, skus: tuple[str, ...]) -> list[str]:
+    seller = SellerTerms(tx, context, context.member_id)
+    return [sku for sku in dict.fromkeys(skus) if seller.get_listing(sku) is None]
+
+
+def _require_known_skus(tx: Transaction, context: NodeContext, skus: tuple[str, ...]) -> None:
+    if unknown := _list_unknown_skus(tx, context, skus):
+        raise InvalidInputError(
+            "'{sku}' is not in your shop. Enter the SKUs of your own published products.",
+            sku=truncate_input(unknown[0]),
+        ).for_field("skus")
 
 
 def _save_discount(tx: Transaction, context: NodeContext, key: bytes, record: dict[str, Any] | None) -> PublishResult:
@@ -210,12 +226,7 @@ def set_discount_code(
 def _parse_skus(tx: Transaction, context: NodeContext, skus: tuple[str, ...]) -> tuple[str, ...]:
     if len(skus) > codes.MAX_CODE_SKUS:
         raise InvalidInputError("Choose at most {limit} products.", limit=codes.MAX_CODE_SKUS).for_field("skus")
-    seller = SellerTerms(tx, context, context.member_id)
-    for sku in skus:
-        if seller.get_listing(sku) is None:
-            raise InvalidInputError(
-                "'{sku}' is not in your shop. Enter the SKUs of your own published products.", sku=truncate_input(sku)
-            ).for_field("skus")
+    _require_known_skus(tx, context, skus)
     return tuple(dict.fromkeys(skus))
 
 

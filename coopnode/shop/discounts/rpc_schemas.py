@@ -47,7 +47,14 @@ class ListDiscounts(RpcRequest[DiscountList], tag="discount.list"):
     permission = Permission.MARKETING_READ
 
 
-class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
+class SavedDiscount(PublishResult):
+    """The result of saving a member discount."""
+
+    unknown_skus: list[str]
+    """Its SKUs that are not among this member's published products."""
+
+
+class SetDiscount(RpcRequest[SavedDiscount], tag="discount.set"):
     """Create or replace a discount. Amounts and dates are given as the user typed them."""
 
     permission = Permission.PRODUCTS_WRITE
@@ -67,6 +74,8 @@ class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
     applies_to_tiers: bool = False
     until: Annotated[str, Input("End date", "date")] = ""
     """The last valid day, such as "2026-12-31"."""
+    allow_unknown_skus: bool = True
+    """Scripts may save a discount before they add its products."""
 
 
 class RemoveDiscount(RpcRequest[PublishResult], tag="discount.remove"):

@@ -57,3 +57,11 @@ def test_shipping_rates_by_weight(member: NodeCli) -> None:
     table = member.invoke("shipping", "list").stdout
     assert "4.50 EUR, 6.90 EUR over 2.5 kg plus tax" in table
     assert "up to 31.5 kg" in table
+
+
+def test_member_discount_for_an_unknown_sku_is_saved_with_a_note(member: NodeCli) -> None:
+    member.invoke("coop", "create", "Valley")
+    member.invoke("stock", "add", "a", "A", "--price", "1")
+    result = member.invoke("discount", "set", "Friends", "--percent", "5", "--sku", "a", "--sku", "a,b")
+    assert ("'a,b' is not in your shop" in result.stderr, "'a' is not" in result.stderr) == (True, False)
+    assert member.run_json("discount", "list")["discounts"][0]["skus"] == ["a", "a,b"]

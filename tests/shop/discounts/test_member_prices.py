@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.server.middleware import response_cache
 from coopnode.shop.discounts.rpc_schemas import SetDiscount
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -141,7 +142,12 @@ async def test_catalog_ignoring_the_viewer_would_leak_prices(
     assert reveals_discount(await node.get(f"/listing/{anna}/flour"))
 
 
-async def test_discount_form_keeps_skus_that_contain_commas(member: AdminSession) -> None:
+async def test_discount_form_takes_only_known_skus_even_with_commas(member: AdminSession) -> None:
+    for sku in ("SCREW-4,5", "NUT-4"):
+        await member.node.perform(rpc(AddListing), sku=sku, listing={"title": sku})
+    refused = await member.post_form("/admin/discounts", name="Screws", percent="5", skus="SCREW-4,5, NUT-4")
+    assert "'SCREW-4,5, NUT-4' is not in your shop" in parse_page(refused, status=400).text
+    assert "Screws" not in parse_page(await member.get("/admin/discounts")).text
     skus = "SCREW-4,5\nNUT-4"
     assert (await member.post_form("/admin/discounts", name="Screws", percent="5", skus=skus)).status == 303
     assert f">{skus}</textarea>" in (await member.get("/admin/discounts?name=Screws")).text
