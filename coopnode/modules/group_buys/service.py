@@ -92,7 +92,7 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
-from coopnode.shop.orders.seller_automation import reject_order
+from coopnode.shop.orders.seller_automation import is_credit_to_suspended_member, reject_order
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import name_bare_rates
 from coopnode.shop.payments import methods as payment_methods
@@ -133,10 +133,13 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key)
     counted = queries.find_counted_request(order, group_buy) if group_buy else None
     if order.status is OrderStatus.ORDERED:
+        if is_credit_to_suspended_member(mailbox.context, order):
+            return True  # The organizer accepts or rejects it.
         number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms(), mailbox.context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
-        if group_buy is not None:
-            advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
+    elif group_buy and _is_just_accepted(order):
+        advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
+        return len(load_order(mailbox.tx, thread_id).history) > len(order.history)
     elif order.status is OrderStatus.REQUESTED:
         latest = queries.list_requests(order)[-1]
         if group_buy is not None and group_buy.status is GroupBuyStatus.OPEN:
@@ -154,6 +157,12 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     elif group_buy and group_buy.supplier and any(event.kind in _CHANGE_EVENTS for event in order.history):
         _publish_purchases(mailbox, key, group_buy)
     return order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
+
+
+def _is_just_accepted(order: OrderState) -> bool:
+    """Return whether the organizer has accepted a share and sent nothing since."""
+    kinds = [event.kind for event in order.history if event.side is OrderSide.SELLER]
+    return kinds[-1:] == [OrderEventKind.ACCEPT]
 
 
 def update_claims(mailbox: MessageBox, key: str, group_buy: GroupBuy, before: Pieces, after: Pieces) -> None:

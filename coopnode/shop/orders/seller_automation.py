@@ -362,7 +362,7 @@ def _get_stock_limit(
     tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState, sku: str
 ) -> Quantity | None:
     """Return how much of a SKU an order may have, or None for any amount. `staff_orders` checks its own orders."""
-    if is_entered_by_seller(order):
+    if is_entered_by_seller(order) or is_group_buy_share(order):  # A share's SKUs and goods are the supplier's.
         return None
     return reservations.get_available_quantity(tx, context, terms, sku, thread_id)
 

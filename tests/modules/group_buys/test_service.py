@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -25,7 +26,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.governance.state import DORMANT
+from coopnode.protocol.governance.state import DORMANT, CoopState
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.reducer import reduce_order
@@ -96,6 +97,33 @@ def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvir
         ("cora", "rejected"),
         ("dora", "accepted"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("decision", "data", "status"), [("accept", {}, "accepted"), ("reject", {"reason": "Unpaid"}, "rejected")]
+)
+def test_organizer_decides_on_credit_to_a_suspended_member(
+    group_buy_env: GroupBuyEnvironment, decision: str, data: dict[str, str], status: str
+) -> None:
+    env = group_buy_env
+    set_policy(env.net, "central_billing", "yes")
+    env.net.run_operation("bert", rpc(AddListing), sku="oil", listing=OIL, quantity_milli=0)  # another product
+    group_buy = env.create_group_buy()
+    env.join(group_buy, dora=12)
+    env.net.clock.tick()
+    env.join(group_buy, cora=24)
+    with patch.object(CoopState, "can_sell", lambda _, member: member != env.net["cora"].member_id):
+        env.close_group_buy(group_buy)
+        assert [env.get_share_order(name, group_buy)["status"] for name in ("cora", "dora")] == ["ordered", "accepted"]
+        share = env.get_share_order("cora", group_buy)["id"]
+        assert "is suspended" in str(env.net.run_operation("bert", rpc(GetOrder), order=share)["warnings"])
+        (purchase,) = env.net.run_operation("anna", rpc(ListOrders))["orders"]
+        env.execute("anna", rpc(SubmitOrderAction), order=purchase["id"], action="cancel", data={"lines": [[0, 1]]})
+        env.execute("bert", rpc(SubmitOrderAction), order=share, action=decision, data=data)
+    assert env.get_share_order("cora", group_buy)["status"] == status
+    if decision == "accept":  # The delivery shrank to 24 bottles while the share waited.
+        shares = [env.get_share_order(name, group_buy) for name in ("cora", "dora")]
+        assert sum(order["lines"][0]["quantity"] for order in shares) == 24
 
 
 def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env: GroupBuyEnvironment) -> None:
