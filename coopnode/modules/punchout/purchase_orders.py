@@ -21,7 +21,14 @@ from coopnode.modules.companies import company_keys, registration, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
-from coopnode.modules.punchout.models import EACH, SHIPPING_PREFIX, PunchOutError, PunchOutItem, PurchaseOrder
+from coopnode.modules.punchout.models import (
+    DEPOSIT_PREFIX,
+    EACH,
+    SHIPPING_PREFIX,
+    PunchOutError,
+    PunchOutItem,
+    PurchaseOrder,
+)
 from coopnode.modules.punchout.tables import PunchOutOrderRow, PunchOutTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -34,6 +41,7 @@ from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.estimate import SellerEstimate, estimate_cart
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.purchase_order_lines import PurchaseOrderLine
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 MAX_REPORTED_PROBLEMS = 20
@@ -176,7 +184,15 @@ def _build_draft(order: PurchaseOrder, estimate: SellerEstimate) -> SellerOrderD
                 f"{', '.join(days.dates[:5]) or 'none'}.",
             )
     limit = PriceLimit(estimate.total.total_minor, estimate.currency, method)
-    return SellerOrderDraft(estimate.seller, items, limit, delivery_date=day)
+    lines = tuple(_describe_line(item) for item in order.items if item.seller == estimate.seller.hex())
+    return SellerOrderDraft(estimate.seller, items, limit, delivery_date=day, purchase_order_lines=lines)
+
+
+def _describe_line(item: PunchOutItem) -> PurchaseOrderLine:
+    if item.part_id.startswith(SHIPPING_PREFIX):
+        return PurchaseOrderLine(str(item.number), "shipping", "", item.quantity)
+    sku = item.part_id.removeprefix(DEPOSIT_PREFIX)
+    return PurchaseOrderLine(str(item.number), "goods" if carts.is_goods(item) else "deposit", sku, item.quantity)
 
 
 def _list_problems(order: PurchaseOrder, estimates: Sequence[SellerEstimate]) -> Iterator[str]:

@@ -44,7 +44,15 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
-from coopnode.shop.orders import buyer_automation, email_status, emailed_tokens, loading, seen_goods, stalled_orders
+from coopnode.shop.orders import (
+    buyer_automation,
+    email_status,
+    emailed_tokens,
+    loading,
+    purchase_order_lines,
+    seen_goods,
+    stalled_orders,
+)
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
@@ -54,6 +62,7 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.descriptions import RECEIPT_EVENTS
 from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
+from coopnode.shop.orders.purchase_order_lines import PurchaseOrderLine
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable, PriceLimitRow
@@ -108,6 +117,8 @@ class SellerOrderDraft:
 
     discount_key: bytes = b""
     note: str = ""
+    purchase_order_lines: tuple[PurchaseOrderLine, ...] = ()
+    """The buyer's own lines, for the seller's documents to cite."""
 
     @property
     def is_paid_jointly(self) -> bool:
@@ -293,6 +304,7 @@ def _build_request_fields(
         "offer": draft.offer_id,
         "delivery_date": draft.delivery_date,
         "discount_key": draft.discount_key,
+        purchase_order_lines.FIELD: purchase_order_lines.encode_lines(draft.purchase_order_lines),
         "referrer": draft.referral and _has_storefront(tx, draft.referral) and draft.referral.to_body(),
     }
     return {name: value for name, value in fields.items() if value}

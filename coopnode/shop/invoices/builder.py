@@ -6,10 +6,11 @@ payments appear only on later documents.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import dataclasses
+from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
 from fractions import Fraction
-from itertools import groupby
+from itertools import accumulate, groupby, pairwise
 from typing import NamedTuple
 
 from msgspec.structs import asdict, replace
@@ -52,6 +53,7 @@ from coopnode.shop.invoices.models import (
 )
 from coopnode.shop.orders.amendments.views import get_line_title
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
+from coopnode.shop.orders.purchase_order_lines import PurchaseOrderLines
 from coopnode.shop.payments.status import DOOR, get_method_kind, get_shipped_ms, is_paid_in_person, iter_events
 from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.taxes.decision import follows_eu_rules
@@ -114,10 +116,8 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
     body = issued.body
     kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
     base = _start_document(order, thread_id, kind, issued.number, parties)
-    base = _add_amounts(order, base, [*dict(issued.lines), *issued.reduced_lines], issued.total, issued.prepaid_minor)
-    count = len(issued.lines)
-    reductions = (_describe_reduction(order, line) for line in base.lines[count:])
-    base = replace(base, lines=(*base.lines[:count], *reductions))
+    purchase = PurchaseOrderLines(order)
+    base = _add_amounts(base, _iter_invoice_lines(order, purchase, issued), issued.total, issued.prepaid_minor)
     account = None
     if payee := signed_accounts.read_account(body):
         account = replace(BankAccount(**payee), reference=payee.get("reference", base.number))
@@ -134,7 +134,8 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
         credited_invoice=issued.credited_invoice,
         credited_invoice_ms=0 if original is None else original.issued_ms,
     )
-    return _apply_category_rules(_add_payment_terms(order, _ensure_line(invoice, len(order.lines))))
+    invoice = _move_shipping_to_lines(invoice, len(order.lines), purchase.shipping_id)
+    return _apply_category_rules(_add_payment_terms(order, invoice))
 
 
 def _start_document(
@@ -165,8 +166,13 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
     shipping = order.shipping_method if any(quantities.values()) else None
     total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in quantities.items()), shipping)
+    purchase = PurchaseOrderLines(order)
+    lines = []
+    for index, priced in enumerate(total.lines):
+        parts = _build_parts(order, purchase, index, purchase.split(index, priced.quantity))
+        lines += _price_parts([part for part in parts if part.ordered], priced, order.currency)
     return replace(
-        _add_amounts(order, base, list(quantities), total),
+        _add_amounts(base, lines, total),
         issued_ms=entry.message.sent_at_ms,
         text=entry.body.get("text", entry.body.get("reason", "")),
         is_rejected=event_kind is OrderEventKind.REJECT,
@@ -174,13 +180,19 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
 
 
 def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument, sent_ms: int) -> OrderDocument:
+    purchase = PurchaseOrderLines(order)
     lines = []
     for index, quantity in shipment.lines:
         line = order.lines[index]
+        if is_deposit(line.quoted):
+            continue
+        before = sum(dict(earlier.lines).get(index, 0) for earlier in order.shipments[: shipment.number - 1])
         shipped = sum(dict(earlier.lines).get(index, 0) for earlier in order.shipments[: shipment.number])
-        outstanding = decode_decimal(max(0, line.accepted - line.canceled - shipped))
-        if not is_deposit(line.quoted):
-            lines.append(replace(_build_line(order, index, quantity), outstanding=Decimal(outstanding)))
+        parts = _build_parts(order, purchase, index, purchase.split(index, quantity, purchase.split(index, before)))
+        outstanding = purchase.split(index, max(0, line.supplied - shipped), purchase.split(index, shipped))
+        for part, rest in zip(parts, outstanding, strict=True):
+            if part.quantity:
+                lines.append(replace(part, outstanding=Decimal(decode_decimal(rest))))
     return replace(
         base,
         issued_ms=sent_ms,
@@ -193,6 +205,20 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
 
 
 # Invoices
+
+
+def _iter_invoice_lines(
+    order: OrderState, purchase: PurchaseOrderLines, issued: OrderInvoice
+) -> Iterator[DocumentLine]:
+    count = len(issued.lines)
+    for (index, shares), priced in zip(
+        purchase.split_document(issued).items(), issued.total.lines[:count], strict=True
+    ):
+        parts = _build_parts(order, purchase, index, shares)
+        yield from _price_parts([part for part in parts if part.quantity], priced, order.currency)
+    for index, priced in zip(issued.reduced_lines, issued.total.lines[count:], strict=True):
+        (line,) = _price_parts([_build_line(order, index, priced.quantity)], priced, order.currency)
+        yield _describe_reduction(order, line)
 
 
 def _describe_reduction(order: OrderState, line: DocumentLine) -> DocumentLine:
@@ -231,10 +257,13 @@ def _add_exemption(breakdown: TaxBreakdown, order: OrderState, issued: OrderInvo
     )
 
 
-def _ensure_line(invoice: Invoice, last_number: int) -> Invoice:
-    """Turn the shipping charges into lines if there are no others, because an invoice needs a line (BR-16)."""
-    if invoice.lines:
+def _move_shipping_to_lines(invoice: Invoice, last_number: int, order_line_id: str) -> Invoice:
+    """Turn the shipping charges into lines if the buyer ordered shipping as one, or there is no other (BR-16)."""
+    if len(invoice.charges) != 1:  # One line for each tax rate would bill the ordered quantity several times.
+        order_line_id = ""
+    if invoice.lines and not order_line_id:
         return invoice
+    last_number = max([last_number, *(line.number for line in invoice.lines)])
     lines = tuple(
         DocumentLine(
             number=number,
@@ -242,6 +271,7 @@ def _ensure_line(invoice: Invoice, last_number: int) -> Invoice:
             title=_("Shipping: {name}", name=charge.reason),
             quantity=Decimal(1),
             ordered=Decimal(1),
+            order_line_id=order_line_id,
             amounts=LineAmounts(
                 tax=charge.tax,
                 net_minor=charge.net_minor,
@@ -253,8 +283,9 @@ def _ensure_line(invoice: Invoice, last_number: int) -> Invoice:
         )
         for number, charge in enumerate(invoice.charges, last_number + 1)
     )
-    totals = replace(invoice.totals, lines_minor=invoice.totals.charges_minor, charges_minor=0)
-    return replace(invoice, lines=lines, charges=(), totals=totals)
+    lines_minor = invoice.totals.lines_minor + invoice.totals.charges_minor
+    totals = replace(invoice.totals, lines_minor=lines_minor, charges_minor=0)
+    return replace(invoice, lines=(*invoice.lines, *lines), charges=(), totals=totals)
 
 
 def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
@@ -306,20 +337,9 @@ def _apply_category_rules(invoice: Invoice) -> Invoice:
 
 
 def _add_amounts(
-    order: OrderState,
-    base: OrderDocument,
-    indexes: Iterable[int],
-    total: OrderTotal,
-    prepaid_minor: int = 0,
+    base: OrderDocument, lines: Iterable[DocumentLine], total: OrderTotal, prepaid_minor: int = 0
 ) -> OrderDocument:
-    """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
-    lines = (
-        replace(
-            _build_line(order, index, priced.quantity),
-            amounts=_build_amounts(priced, base.currency) if priced.quantity else None,
-        )
-        for index, priced in zip(indexes, total.lines, strict=True)
-    )
+    """Add lines and totals to a document."""
     notes = (line.quoted.get("exemption_reason") for line in total.lines if line.tax.parts and line.tax.rate_bp)
     return replace(
         base,
@@ -372,6 +392,40 @@ def _build_line(order: OrderState, index: int, quantity: Quantity) -> DocumentLi
         unit=quoted["unit"] if is_measured else PIECE_UNIT_CODE,
         pack_label="" if is_measured else describe_sale_unit(quoted),
     )
+
+
+def _build_parts(
+    order: OrderState, purchase: PurchaseOrderLines, index: int, shares: Sequence[Quantity]
+) -> list[DocumentLine]:
+    """Return one line for each line of the purchase order that an order's line covers, with its share."""
+    rows = zip(purchase.list_ids(index), shares, purchase.split(index, order.lines[index].ordered), strict=True)
+    return [
+        replace(
+            _build_line(order, index, decode_decimal(share)),
+            part=part if len(shares) > 1 else 0,
+            ordered=Decimal(decode_decimal(ordered)),
+            order_line_id=line_id,
+        )
+        for part, (line_id, share, ordered) in enumerate(rows, 1)
+    ]
+
+
+def _price_parts(parts: Sequence[DocumentLine], priced: PricedLine, currency: str) -> list[DocumentLine]:
+    """Divide a line's amounts among its parts, so that they add up. A part that was not accepted gets none."""
+    if not priced.quantity:
+        return list(parts)
+
+    def divide(amount_minor: int) -> list[int]:
+        quantities = accumulate((Fraction(part.quantity) for part in parts), initial=Fraction(0))
+        sums_minor = (round(amount_minor * quantity / Fraction(priced.quantity)) for quantity in quantities)
+        return [after - before for before, after in pairwise(sums_minor)]
+
+    lines = []
+    for part, amount_minor, net_minor in zip(parts, divide(priced.amount_minor), divide(priced.net_minor), strict=True):
+        quantity = decode_decimal(part.quantity)
+        share = dataclasses.replace(priced, quantity=quantity, amount_minor=amount_minor, net_minor=net_minor)
+        lines.append(replace(part, amounts=_build_amounts(share, currency) if quantity else None))
+    return lines
 
 
 def _build_amounts(line: PricedLine, currency: str) -> LineAmounts:

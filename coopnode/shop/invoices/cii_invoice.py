@@ -62,7 +62,7 @@ def _render_line(line: DocumentLine, currency: str) -> str:
         "IncludedSupplyChainTradeLineItem",
         _group(
             "AssociatedDocumentLineDocument",
-            _value("LineID", str(line.number)),
+            _value("LineID", line.id),
             _value("IncludedNote/Content", line.note),
         ),
         _group(
@@ -73,7 +73,7 @@ def _render_line(line: DocumentLine, currency: str) -> str:
         ),
         _group(
             "SpecifiedLineTradeAgreement",
-            _value("BuyerOrderReferencedDocument/LineID", str(line.order_line or line.number) if line.sku else ""),
+            _value("BuyerOrderReferencedDocument/LineID", line.order_line_id),
             _group(
                 "NetPriceProductTradePrice",
                 _amount("ChargeAmount", amounts.net_price_minor, currency),

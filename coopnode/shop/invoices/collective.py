@@ -62,7 +62,7 @@ def merge_invoices(parts: Sequence[models.Invoice], payment_reference: str) -> m
         shipping_method="",
         shipped_ms=0,
         period_ms=(min(dates_ms), max(dates_ms)),
-        lines=tuple(replace(line, number=number) for number, line in enumerate(lines, 1)),
+        lines=tuple(replace(line, number=number, part=0) for number, line in enumerate(lines, 1)),
         allowances=tuple(_label_adjustment(part, share) for part in parts for share in part.allowances),
         charges=tuple(_label_adjustment(part, share) for part in parts for share in part.charges),
         taxes=taxes,
@@ -119,9 +119,7 @@ def _label_lines(part: models.Invoice) -> Iterator[models.DocumentLine]:
     if part.shipped_ms:
         facts.append(i18n.format_calendar_date(i18n.to_date(part.shipped_ms, part.zone)))
     for line in part.lines:
-        yield replace(
-            line, note=", ".join(facts), purchase_order_number=part.purchase_order_number, order_line=line.number
-        )
+        yield replace(line, note=", ".join(facts), purchase_order_number=part.purchase_order_number)
 
 
 def _label_adjustment(part: models.Invoice, share: models.DocumentAdjustment) -> models.DocumentAdjustment:

@@ -26,7 +26,7 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.invoices import EMPTY_DOCUMENT
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -69,6 +69,8 @@ class InvoiceDraft(msgspec.Struct, frozen=True):
     gaps: schemas.InvoiceGaps
     drafted_ms: int
     """The time for which the number was chosen."""
+    issued: OrderInvoice
+    """The document as the order would record it."""
 
 
 def draft_invoice(
@@ -124,7 +126,7 @@ def draft_invoice(
             body["receipt"] = True
     if is_receipt:
         invoice = replace(invoice, is_receipt=True, buyer=DocumentParty(""))
-    return InvoiceDraft(body, invoice, requirements.find_gaps(invoice), now_ms)
+    return InvoiceDraft(body, invoice, requirements.find_gaps(invoice), now_ms, issued)
 
 
 def _list_tax_registrations(tx: Transaction, context: NodeContext, invoice: Invoice) -> tuple[str, ...]:
@@ -153,7 +155,7 @@ def draft_first_invoice(
     draft = draft_invoice(tx, context, thread_id, order, kind, fields, billing)
     rest = {}
     if kind is OrderEventKind.INVOICE and len(draft.invoice.taxes) > 1 and "number" not in fields:
-        lines = {line.number - 1: line.quantity for line in draft.invoice.lines if line.sku}
+        lines = dict(draft.issued.lines)
         rest = {
             n: lines.pop(n)
             for n in list(lines)
@@ -161,7 +163,7 @@ def draft_first_invoice(
         }
         if rest:
             has_fee = bool(lines) and any(
-                fee.tax.category is not TaxCategory.OUT_OF_SCOPE for fee in draft.invoice.charges
+                fee.tax.category is not TaxCategory.OUT_OF_SCOPE for fee in draft.issued.total.shipping
             )
             lines, rest = (lines, rest) if lines else (rest, {})
             selected = {"lines": encode_lines(lines), "includes_shipping": has_fee}

@@ -139,6 +139,8 @@ class DocumentLine(_BoundedNumbers, frozen=True, kw_only=True):
 
     number: int
     """1-based line number in the quote, shared by all of the order's documents."""
+    part: int = 0
+    """1-based, if that line is split because it covers several lines of the buyer's purchase order."""
     sku: str
     title: str
     quantity: Decimal
@@ -153,13 +155,18 @@ class DocumentLine(_BoundedNumbers, frozen=True, kw_only=True):
     amounts: LineAmounts | None = None
     """None on a packing slip, which may accompany a gift, and for a line that was not accepted."""
     note: str = ""
-    """BT-127. This and the next two fields tie a line of a collective invoice to its order."""
+    """BT-127. This and the next field tie a line of a collective invoice to its order."""
     purchase_order_number: str = ""
     """BT-128."""
-    order_line: int = 0
-    """The line's number in its order (BT-132), if that is not `number`."""
+    order_line_id: str = ""
+    """The line's number in the order that the document refers to (BT-132); "" if it is not known."""
     pack_label: str = ""
     """For a package whose title does not state its size, such as "× 100 g". Its `unit` is the piece."""
+
+    @property
+    def id(self) -> str:
+        """BT-126, which is unique in the document."""
+        return f"{self.number}.{self.part}" if self.part else str(self.number)
 
 
 class DocumentAdjustment(Struct, frozen=True):

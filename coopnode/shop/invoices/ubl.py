@@ -51,6 +51,8 @@ LINE_ACCEPTED = "5"
 LINE_CHANGED = "3"
 LINE_REJECTED = "7"
 
+NO_ORDER_LINE = "NA"
+"""What a despatch advice states instead of an order line that is not known."""
 OUTSTANDING_REASON = "To follow in a later shipment."
 VAT = "VAT"
 FISCAL = "FC"
@@ -149,11 +151,11 @@ def _render_line(line: DocumentLine, currency: str, is_credit: bool) -> str:
     name, quantity = ("CreditNoteLine", "CreditedQuantity") if is_credit else ("InvoiceLine", "InvoicedQuantity")
     return _group(
         name,
-        _value("ID", str(line.number)),
+        _value("ID", line.id),
         _value("Note", line.note),
         _render_quantity(quantity, line.quantity, line.unit),
         amount_element("LineExtensionAmount", line.amounts.net_minor, currency),
-        _value("OrderLineReference/LineID", str(line.order_line or line.number) if line.sku else ""),
+        _value("OrderLineReference/LineID", line.order_line_id),
         _render_purchase_order(line.purchase_order_number) if line.purchase_order_number else "",
         _render_discount(line.amounts, currency),
         _render_item(line, line.amounts.tax),
@@ -252,7 +254,7 @@ def _render_order_line(line: DocumentLine, currency: str) -> str:
     assert line.amounts is not None, "order lines always have amounts"
     return _group(
         "LineItem",
-        _value("ID", str(line.number)),
+        _value("ID", line.order_line_id or line.id),
         _render_quantity("Quantity", line.quantity, line.unit),
         amount_element("LineExtensionAmount", line.amounts.net_minor, currency),
         _render_discount(line.amounts, currency),
@@ -270,12 +272,12 @@ def _render_response_line(line: DocumentLine, currency: str) -> str:
         status = LINE_REJECTED
     return _group(
         "LineItem",
-        _value("ID", str(line.number)),
+        _value("ID", line.id),
         _value("LineStatusCode", status),
         _render_quantity("Quantity", line.quantity, line.unit),
         "" if line.amounts is None else _render_price(line.amounts, line.unit, currency),
         _render_item(line),
-    ) + _value("OrderLineReference/LineID", str(line.number))
+    ) + _value("OrderLineReference/LineID", line.order_line_id or line.id)
 
 
 def _render_shipment(document: OrderDocument) -> str:
@@ -292,9 +294,11 @@ def _render_despatch_line(line: DocumentLine, document: OrderDocument) -> str:
     outstanding = _render_quantity("OutstandingQuantity", line.outstanding, line.unit) + _value(
         "OutstandingReason", OUTSTANDING_REASON
     )
-    reference = _value("LineID", str(line.number)) + _value("OrderReference/ID", document.buyer_reference)
+    reference = _value("LineID", line.order_line_id or NO_ORDER_LINE) + _value(
+        "OrderReference/ID", document.buyer_reference
+    )
     return (
-        _value("ID", str(line.number))
+        _value("ID", line.id)
         + _render_quantity("DeliveredQuantity", line.quantity, line.unit)
         + (outstanding if line.outstanding else "")
         + _group("OrderLineReference", reference)
