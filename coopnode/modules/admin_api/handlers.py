@@ -53,13 +53,13 @@ from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.models import validate_item_quantity
 from coopnode.shop.imports import runner
 from coopnode.shop.imports.pipeline import acquire_import_lock
 from coopnode.shop.imports.table_sources import UnreadableFileError
-from coopnode.shop.invoices import signed_accounts
-from coopnode.shop.invoices.archive import is_collective
+from coopnode.shop.invoices import archive, signed_accounts
 from coopnode.shop.invoices.models import DocumentKind
 from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
@@ -490,7 +490,7 @@ def _record_payment(call: ApiCall, body: schemas.PaymentInput) -> AdminOrder:
     due_minor = payment_status.get_amount_due_minor(order)
     if (body.amount_minor or 0) > due_minor:
         for invoice, _ in payment_status.list_open_invoices(order):
-            if is_collective(invoice) and invoice.body["collective"]["total_minor"] > invoice.total.total_minor:
+            if archive.is_collective(invoice) and invoice.body["collective"]["total_minor"] > invoice.total.total_minor:
                 raise NodeError(
                     "Invoice {number} covers several orders. Record each one's share first, here {due_minor}.",
                     number=invoice.number,
@@ -515,26 +515,33 @@ def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.
         query.limit,
         lambda row: (row.issued_ms, row.number, row.kind),
     )
-    invoices = [
-        schemas.AdminInvoice(
-            kind="invoice" if row.kind == OrderEventKind.INVOICE else "credit_note",
-            number=row.number,
-            order=row.thread_id.hex(),
-            order_number=row.order_number,
-            issued_ms=row.issued_ms,
-            due_ms=row.due_ms,
-            total=PriceSchema.from_minor(row.total_minor, row.currency),
-            monthly_orders=_list_monthly_orders(call.tx, row),
-        )
-        for row in rows
-    ]
-    return schemas.AdminInvoicePage(invoices=invoices, next_cursor=cursor)
+    return schemas.AdminInvoicePage(invoices=[_describe_invoice(call.tx, row) for row in rows], next_cursor=cursor)
 
 
-def _list_monthly_orders(tx: Transaction, row: IssuedInvoiceRow) -> list[str]:
+def _describe_invoice(tx: Transaction, row: IssuedInvoiceRow) -> schemas.AdminInvoice:
     order = reduce_thread(load_thread(tx, row.thread_id))
-    for invoice in order.invoices if order else ():
-        if invoice.number == row.number and is_collective(invoice):
+    documents = (*order.invoices, *order.credit_notes, *archive.list_ignored(tx, order)) if order else ()
+    issued = next((document for document in documents if document.number == row.number), None)
+    invoice = None if issued is None else archive.find_invoice(tx, issued)
+    return schemas.AdminInvoice(
+        kind="invoice" if row.kind == OrderEventKind.INVOICE else "credit_note",
+        number=row.number,
+        order=row.thread_id.hex(),
+        order_number=row.order_number,
+        issued_ms=row.issued_ms,
+        due_ms=row.due_ms,
+        total=PriceSchema.from_minor(row.total_minor, row.currency),
+        net=None if invoice is None else PriceSchema.from_minor(invoice.totals.net_minor, row.currency),
+        tax=None if invoice is None else PriceSchema.from_minor(invoice.totals.tax_minor, row.currency),
+        customer=None if invoice is None else invoice.buyer.name,
+        credited_invoice="" if issued is None else issued.credited_invoice,
+        monthly_orders=_list_monthly_orders(tx, order, row) if order else [],
+    )
+
+
+def _list_monthly_orders(tx: Transaction, order: OrderState, row: IssuedInvoiceRow) -> list[str]:
+    for invoice in order.invoices:
+        if invoice.number == row.number and archive.is_collective(invoice):
             reference = signed_accounts.read_account(invoice.body).get("reference", "")
             return [thread_id.hex() for thread_id in get_accounts(tx).list_collective_orders(reference)]
     return []

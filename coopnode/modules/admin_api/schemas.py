@@ -554,6 +554,10 @@ class AdminInvoice(ApiResponse, frozen=True, kw_only=True):
     issued_ms: TimestampMs
     due_ms: TimestampMs | None
     total: PriceSchema
+    net: Annotated[PriceSchema | None, describe_field("Null, like `tax` and `customer`, once the document is erased.")]
+    tax: Annotated[PriceSchema | None, describe_field("`total` can differ from `net` plus `tax` by a rounding amount.")]
+    customer: Annotated[str | None, describe_field("The name on the document. Empty for a receipt.")]
+    credited_invoice: Annotated[str, describe_field("The number of the invoice that a credit note corrects.")]
     monthly_orders: Annotated[
         list[OrderId], describe_field("All orders on a monthly invoice that states a bank account. Pay each its share.")
     ]

@@ -440,6 +440,7 @@ async def test_monthly_invoice_is_paid_in_shares(market: OrderEnvironment) -> No
         (invoice,) = (await shop.json("GET /invoices"))["invoices"]
         assert sorted(invoice["monthly_orders"]) == sorted(orders)
         total_minor = invoice["total"]["minor"]
+        assert (invoice["net"]["minor"], invoice["tax"]["minor"], invoice["customer"]) == (1_870, 131, NAME)
         assert (await shop.call(f"POST /orders/{orders[0]}/payments", {"amount_minor": total_minor})).status == 409
         for order in orders:
             share = {"amount_minor": total_minor // 2, "payment_id": "bank-1"}
