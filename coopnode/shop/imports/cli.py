@@ -347,6 +347,8 @@ def export_inventory(state: CliContext, file: Path, format_name: str) -> None:
 
     An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
     """
+    if str(file) == "-":
+        raise click.ClickException("Products cannot be exported to standard output. Name a file, such as stock.csv.")
     # The node writes the file and may have a different working directory.
     result = state.execute(ExportInventory(str(file.absolute()), format_name))
     output.exit_if_json(result)

@@ -100,6 +100,10 @@ def draft_invoice(
                 "Enter an exemption reason if one applies, or set the product's rate and have it ordered again.",
                 code=schemas.INCOMPLETE_INVOICE,
             ) from error
+        if kind is OrderEventKind.CREDIT_NOTE and not order.invoices:
+            raise InvalidInputError(
+                "There is nothing to credit: this order has no invoice.", code=error.reason.value
+            ) from error
         if error.detail == EMPTY_DOCUMENT and kind is OrderEventKind.INVOICE:
             raise InvalidInputError(
                 "There is nothing to invoice: all accepted items are invoiced. To correct an invoice, void it first."

@@ -255,6 +255,7 @@ def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: st
 def test_invalid_export_target_is_reported(member: NodeCli) -> None:
     assert "Cannot write" in member.run_failing("stock", "export", str(member.work_dir / "nowhere" / "stock.csv"))
     assert "Specify a format" in member.run_failing("stock", "export", str(member.work_dir / "stock"))
+    assert "standard output" in member.run_failing("stock", "export", "-", "--format", "csv")
 
 
 POS_EXPORT = Path(__file__).parents[3] / "examples" / "formats" / "till-export.csv"

@@ -375,3 +375,8 @@ def test_deposit_is_in_the_language_of_the_invoice(order_env: OrderEnvironment) 
     order = order_env.buy(("juice", 1))
     order_env.send_event("anna", order, "invoice")
     assert ">Pfand: Saft<" in export_document(order_env, "bert", order, "invoice")
+
+
+def test_credit_note_needs_an_invoice(order_env: OrderEnvironment) -> None:
+    with pytest.raises(InvalidInputError, match="this order has no invoice"):
+        order_env.send_event("anna", order_env.buy(), "credit_note")

@@ -55,12 +55,7 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
     try:
         data = parse_json(line)
         listing = cast(ListingRecord, dict(data["listing"]))
-        if "images" in listing:
-            listing["images"] = [b64decode(encoded, validate=True) for encoded in listing["images"]]
-        stock = tuple(_parse_stock(**level) for level in data.get("stock", ()))
-        return ImportedListing(
-            str(data["sku"]), listing, stock, number, complete_fields=ALL_FIELDS if "title" in listing else frozenset()
-        )
+        sku = str(data["sku"])
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return BadRow(
             number,
@@ -68,6 +63,21 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
                 'is not a valid JSON listing: "sku" and "listing" are required, as written by `coopnode stock export`'
             ),
         )
+    try:
+        if "images" in listing:
+            listing["images"] = [b64decode(encoded, validate=True) for encoded in listing["images"]]
+    except (ValueError, TypeError):
+        return BadRow(number, Message('is not a valid JSON listing: "images" must be a list of base64 texts'))
+    try:
+        stock = tuple(_parse_stock(**level) for level in data.get("stock", ()))
+    except TypeError:
+        fields = "quantity_milli, location, available"
+        problem = Message(
+            'is not a valid JSON listing: "stock" must be a list of objects with only {fields}', fields=fields
+        )
+        return BadRow(number, problem)
+    complete_fields = ALL_FIELDS if "title" in listing else frozenset()
+    return ImportedListing(sku, listing, stock, number, complete_fields=complete_fields)
 
 
 def _parse_stock(

@@ -217,6 +217,16 @@ def test_invalid_ndjson_line_is_reported(tmp_path: Path, line: str) -> None:
     assert "row 2: is not a valid JSON listing" in str(bad)
 
 
+def test_ndjson_error_names_the_invalid_field(tmp_path: Path) -> None:
+    path = tmp_path / "stock.ndjson"
+    path.write_text(
+        '{"sku": "A1", "listing": {}, "stock": [{"quantity": 5}]}\n{"sku": "B2", "listing": {"images": 5}}\n', "utf-8"
+    )
+    stock, images = read_listings(path)
+    assert "quantity_milli" in str(stock)
+    assert "base64" in str(images)
+
+
 def test_invalid_listing_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "stock.ndjson"
     path.write_text('{"sku": "A1", "listing": {"title": "Bread", "price_minor": 420}}\n', "utf-8")
