@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from coopnode.modules.shopping.parser.lexicon import CONJUNCTIONS, PREPARATION_ADVERBS, PREPARATION_PARTICIPLES
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
-from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.modules.shopping.parser.parse import parse_line, strip_courtesy
 from coopnode.modules.shopping.product_kinds import get_expected_aisles
 from coopnode.node.catalog.search import tokenizer
 from coopnode.node.catalog.search.measures import parse_measure
@@ -122,7 +122,7 @@ def list_readings(line: ShoppingListLine) -> list[str]:
 
     A remark that excludes something, such as "(no nuts)", is part of every reading, and so is a size such as (2").
     """
-    notes = line.note.split("; ")
+    notes = map(strip_courtesy, line.note.split("; "))
     constraints = "".join(f" ({note})" for note in notes if _EXCLUSION.fullmatch(note) or _is_dimension(note))
     is_counted = line.quantity is not None and line.quantity.unit == _PIECES
     readings = []

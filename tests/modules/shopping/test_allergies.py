@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.shopping.parser.parse import parse_list
+from coopnode.modules.shopping.recipe_lines import list_readings
 from tests.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
 from tests.support.web_harness import LocalCoop, listing_record
 
@@ -56,3 +58,24 @@ def wholefoods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingSce
 )
 def test_declared_allergens_are_not_offered(wholefoods: ShoppingScenario, text: str, titles: set[str]) -> None:
     assert {product.best_offer.listing["title"] for product in wholefoods.match_text(text).products} == titles
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("muesli, no nuts please", "muesli, no nuts"),
+        ("muesli, no nuts, please!", "muesli, no nuts"),
+        ("muesli without nuts please, 500 g", "muesli without nuts"),
+        ("Müsli ohne Nüsse bitte", "Müsli ohne Nüsse"),
+        ("muesli sans noix s'il vous plaît", "muesli sans noix"),
+        ("2 muesli thanks", "muesli"),
+        ("Schokolade Merci", "Schokolade Merci"),
+    ],
+)
+def test_polite_ending_is_not_a_product_word(text: str, words: str) -> None:
+    assert [line.words for line in parse_list(text)] == [words]
+
+
+def test_polite_ending_in_brackets_is_not_excluded() -> None:
+    (line,) = parse_list("muesli (no nuts please)")
+    assert list_readings(line) == ["muesli (no nuts)"]

@@ -57,6 +57,20 @@ async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
     assert shopping_models.decode_list_link(encoded_list(page)) == ShoppingList(SHOPPING_LIST)
 
 
+async def test_list_and_cart_show_declared_allergens(shop: RunningNode) -> None:
+    assert "Contains" not in parse_page(await post_list(shop, text=SHOPPING_LIST)).text
+    admin = await log_in_admin(shop)
+    declared = {"allergens": "milk\ngluten", "allergen_traces": "nuts"}
+    await admin.post_form("/admin/stock/product", title="Granola", sku0="g", price0="2", currency="EUR", **declared)
+    await shop.wait_for_index()
+    summary = "Contains: Cereals containing gluten, Milk · May contain: Tree nuts"
+    page = parse_page(await post_list(shop, text="granola"))
+    assert summary in page.text
+    guest = GuestBrowser(shop)
+    await guest.post("/cart/list", read_form(page))
+    assert summary in (await guest.page("/cart")).text
+
+
 def read_form(page: HtmlPage) -> dict[str, str]:
     """Return what a browser would submit without any change."""
     fields = [

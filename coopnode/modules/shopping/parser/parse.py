@@ -31,6 +31,12 @@ _EDGE_PUNCTUATION = " ,;:-\u2013\u2014=+.!?"
 """Punctuation left at the ends after a quantity is removed."""
 _CODE_AND_COUNT = re.compile(r"([0-9]{8,14})\s*[,;|\s]\s*([0-9]{1,4})")
 """Barcode scanner output: "4006381333931,5"."""
+_COURTESY = re.compile(
+    r"(?<=\S)[ ,]{1,3}(?:please|pls|thanks|bitte|svp|s['\u2019]il (?:vous|te) pla[iî]t)"
+    r"[.!?]{0,3}(?=\s{0,3}(?:,|$))",
+    re.IGNORECASE,
+)
+"""A polite ending of a clause, which is neither a product word nor something to leave out: "no nuts please"."""
 _COUNT = re.compile("[0-9]{1,3}")
 """A count in brackets. Four digits are more likely a year."""
 
@@ -39,6 +45,11 @@ def parse_line(text: str) -> ShoppingListLine | None:
     """Parse one shopping list line. Return None if it names no item, as with a blank line or heading."""
     line = free_text.strip_markers(text)
     return None if free_text.is_noise_line(line) else _parse_item(text, line)
+
+
+def strip_courtesy(text: str) -> str:
+    """Remove "please" and the like from the end of each clause."""
+    return _COURTESY.sub("", text)
 
 
 def _parse_item(text: str, line: str) -> ShoppingListLine:
@@ -51,7 +62,7 @@ def _parse_item(text: str, line: str) -> ShoppingListLine:
             return ShoppingListLine(raw=text, words="", code=digits)
     line, restated_amounts = split_dual_measures(line)
     outside, inside = remarks.split_brackets(line)
-    scanner = scan_line(outside)
+    scanner = scan_line(strip_courtesy(outside))
     scanner.notes += restated_amounts
     for bracketed in inside:
         factors = _parse_bracketed_factors(bracketed)
