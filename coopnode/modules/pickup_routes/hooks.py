@@ -46,6 +46,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     if "stops" not in (order.request or {}):
         return False
     if local.side is OrderSide.BUYER:
+        route_tracking.announce_day(mailbox, thread_id, order)
         route_tracking.report_stops(mailbox, thread_id, order)
         route_tracking.order_route(mailbox, thread_id, order)
         return True

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from coopnode.common.i18n import _, format_day
 from coopnode.modules.pickup_routes import NOTHING_TO_COLLECT, STOP_DROPPED, service
 from coopnode.node.catalog.unit_prices import describe_sale_unit, parse_title_amount
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.shop_country import use_shop_locale
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
@@ -33,7 +35,7 @@ from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
-from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
+from coopnode.shop.shipping.order_days import get_announced_day, get_delivery_day, get_quoted_days
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
@@ -86,6 +88,23 @@ def _choose_day(tx: Transaction, thread_id: bytes, route: OrderState, method_ind
     pickup_days = (get_delivery_day(stop)[0] for stop in _load_stop_orders(tx, thread_id, route).values())
     earliest = max([(route.request or {}).get("delivery_date", ""), *pickup_days])
     return next((day for day in offered.dates if day >= earliest), offered.dates[-1])
+
+
+def announce_day(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
+    """As the buyer, tell the stops that still hold goods if the delivery is on another day than they expect."""
+    day, _hours = get_delivery_day(route)
+    if route.status is not OrderStatus.ACCEPTED or not day:
+        return
+    for stop_id, stop in _load_stop_orders(mailbox.tx, thread_id, route).items():
+        if get_quoted_days(stop.quote, (stop.placement or {})["shipping_method"]) is None:
+            first_day = (stop.request or {}).get("delivery_date")
+        else:  # Its own day was chosen to suit the requested delivery.
+            first_day = (route.request or {}).get("delivery_date", day)
+        is_waiting = _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY)
+        if is_waiting and day != (get_announced_day(stop) or first_day):
+            with use_shop_locale(mailbox.tx, mailbox.context):
+                text = _("The combined delivery is now on {day}.", day=format_day(day))
+            _send(mailbox, stop_id, stop, {"event": OrderEventKind.COMMENT.value, "text": text, "delivery_date": day})
 
 
 def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
@@ -163,7 +182,7 @@ def _load_stop_orders(tx: Transaction, thread_id: bytes, route: OrderState) -> d
     """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
     siblings = _list_siblings(tx, thread_id, route)
     stops = {}
-    for member_id, _ in (route.request or {})["stops"]:
+    for member_id, _grams in (route.request or {})["stops"]:
         for sibling in siblings:
             if sibling.member_id == member_id and sibling.number:
                 order = loading.reduce_thread(load_thread(tx, sibling.thread_id))

@@ -472,6 +472,8 @@ def submit_buyer_event(
             mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines")
         )
         return
+    if kind is OrderEventKind.COMMENT and "delivery_date" in fields:  # It would change the day of a stop.
+        raise InvalidInputError("Invalid input: unknown field '{name}'.", name="delivery_date")
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
     order = order_operations.load_order(tx, row.thread_id)

@@ -386,6 +386,8 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
             lines += _describe_address(order.customer.shipping_address)
         if lines:
             yield EmailSection(_("Pickup") if is_pickup else _("Delivery"), lines)
+    elif order.requested_date:
+        yield EmailSection(lines=[format_row(_("Requested day"), i18n.format_day(order.requested_date))])
     if lines := list(_describe_payment(order)):
         yield EmailSection(_("Payment"), lines)
 

@@ -247,6 +247,8 @@ class OrderView(Struct, kw_only=True):
     delivery_date: str
     """The agreed delivery or pickup day as YYYY-MM-DD in the seller's time zone, or empty."""
     delivery_hours: str
+    requested_date: str = ""
+    """The day that the buyer chose, until the order is placed."""
     note: str = ""
     """What the buyer wrote when ordering."""
     needs_weights: bool = False

@@ -171,6 +171,7 @@ def build_order_view(
         shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),
         delivery_date=delivery_date,
         delivery_hours=delivery_hours,
+        requested_date=_get_requested_day(mailbox.tx, thread_id, order, quote),
         note=loading.load_note(mailbox.tx, order),
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
@@ -513,6 +514,16 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderC
         fee_bp=fee_bp,
         payer_name=catalog.get_member_name(quote["fee_payer"]) if has_other_payer else "",
     )
+
+
+def _get_requested_day(tx: Transaction, thread_id: bytes, order: OrderState, quote: QuoteSchema | None) -> str:
+    """Return the day that the buyer chose for an order that is not placed yet, or "" if the quote rules it out."""
+    is_unplaced = order.status in (transitions.OrderStatus.REQUESTED, transitions.QUOTED)
+    if not is_unplaced or (quote and quote.unavailable_date):
+        return ""
+    limit = tx.table(OrderTable).get_price_limit(thread_id)
+    # A stop's day concerns the carrier. The buyer sees that of the combined delivery.
+    return "" if limit and limit.collector_id else delivery_days.get_wanted_day(order)
 
 
 def _get_statement_month(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:

@@ -25,7 +25,7 @@ def get_delivery_day(order: OrderState) -> tuple[str, str]:
     if moved := get_moved_day(order):
         return moved, days.hours if days else ""
     if days is None and "collector" in placement:  # Without fixed days, the carrier comes on the delivery day.
-        return _parse_day((order.request or {}).get("delivery_date")), ""
+        return get_announced_day(order) or _parse_day((order.request or {}).get("delivery_date")), ""
     day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
 
@@ -38,6 +38,15 @@ def get_moved_day(order: OrderState) -> str:
         if event.kind is OrderEventKind.PLACE_ORDER and event.reason is None:
             break
         if day := get_new_day(event):
+            return day
+    return ""
+
+
+def get_announced_day(order: OrderState) -> str:
+    """Return the combined delivery's day as the buyer has last announced it to this stop, or ""."""
+    for event in reversed(order.history):
+        is_notice = event.kind is OrderEventKind.COMMENT and event.side is OrderSide.BUYER and event.reason is None
+        if is_notice and (day := _parse_day(event.body.get("delivery_date"))):
             return day
     return ""
 

@@ -29,7 +29,7 @@ from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.notifications import order_emails
-from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickList
+from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickList, UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -338,6 +338,33 @@ def test_buyer_chooses_another_day_if_a_seller_answers_after_the_delivery(post: 
 def test_seller_without_fixed_days_learns_when_the_carrier_comes(post: FakeTransport) -> None:
     order_while_anna_is_away(post, hours=1)
     assert post.net.run_operation("bert", rpc(GetOrder), order="2027-00001")["delivery_date"] == "2027-01-16"
+
+
+@pytest.mark.parametrize("absent", ["anna", "hub"])
+def test_chosen_day_is_shown_while_a_member_is_offline(post: FakeTransport, absent: str) -> None:
+    post.net.run_operation("hub", rpc(SetDeliveryDays), method="cargo bike", weekdays=[2, 6], time_zone="UTC")
+    post.net.offline.add(absent)
+    order_with_route(post, day="2027-01-19")
+    assert [order["requested_date"] for order in get_guest_orders(post)] == ["", "", "2027-01-19"]
+    assert "Requested day: Tue, 19 Jan 2027" in build_confirmation_text(post)
+
+
+def test_stops_are_told_when_the_delivery_moves(post: FakeTransport) -> None:
+    net = post.net
+    net.run_operation("hub", rpc(SetDeliveryDays), method="cargo bike", weekdays=[2, 6], time_zone="UTC")
+    net.run_operation("anna", rpc(SetDeliveryDays), method="pick-up", weekdays=[2], time_zone="UTC")
+    order_with_route(post, day="2027-01-19")
+    for count, day in enumerate(("2027-01-21", "2027-01-19", "2027-01-23"), 1):
+        net.run_operation("hub", rpc(UpdateOrders), orders=["2027-00001"], action="move", new_date=day)
+        post.deliver_all()
+        anna, bert = (net.run_operation(name, rpc(GetOrder), order="2027-00001") for name in ("anna", "bert"))
+        assert (anna["delivery_date"], bert["delivery_date"]) == ("2027-01-19", day), "a fixed day is the seller's"
+        assert [stop["date"] for stop in get_delivery(post)["pickups"]] == ["2027-01-19", day]
+        for stop in (anna, bert):
+            assert sum("delivery is now on" in event["text"] for event in stop["history"]) == count
+    forged = {"text": "Come on Monday", "delivery_date": "2027-01-18"}
+    with pytest.raises(InvalidInputError, match="unknown field"):
+        send_as_buyer(post, get_guest_orders(post)[1], OrderEventKind.COMMENT, **forged)
 
 
 def test_joint_payment_is_collected_on_the_delivery_until_that_is_canceled(post: FakeTransport) -> None:
