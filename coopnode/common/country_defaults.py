@@ -25,6 +25,11 @@ def has_us_gallons(country: str, currency: str) -> bool:
     return country in _US_MEASURE_COUNTRIES if country else currency == "USD"
 
 
+def has_withdrawal_right(country: str) -> bool:
+    """Return whether consumers have 14 days to withdraw from a distance contract. Britain has kept the EU's rule."""
+    return has_eu_rules(country) or country == "GB"
+
+
 def has_eu_rules(country: str) -> bool:
     """Return whether EU rules may apply: in the European Economic Area, and as long as the country is unknown."""
     return country in EU_COUNTRIES or country in ("", "IS", "LI", "NO")

@@ -105,7 +105,7 @@ def test_tax_id_and_legal_template(
     assert "not a valid" in shop.run_failing("invoice", "settings", "set", option, number[1:])
     text = shop.run_json("legal", "template", "withdrawal", "--language", "en")["text"]
     assert text.startswith(heading)
-    assert "/withdraw" not in text
+    assert ("/withdraw" in text) == (country == "GB")
 
 
 @pytest.mark.parametrize(("unit", "pack_milli", "packs"), [("GLL", 1_000, 2), ("OZA", 64_000, 4), ("GLI", 1_000, 2)])

@@ -26,6 +26,7 @@ from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.moderation import reports
 from coopnode.shop.moderation.tables import ListingReportTable
 from coopnode.shop.orders import loading
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
@@ -81,12 +82,19 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     open_tokens = []
     for token in order_history.list_access_tokens(tx, context, account_id):
         rows = tx.table(OrderTable).list_by_cart(checkout.hash_access_token(token))
-        if all(map(is_finished, rows)) and not checkout.is_refundable(tx, context, rows):
+        is_closed = all(is_finished(row) and not _has_open_claim(tx, row) for row in rows)
+        if is_closed and not checkout.is_refundable(tx, context, rows):
             checkout.erase_checkout(mailbox, rows)
         else:
             open_tokens.append(token)
     retention.erase_records(mailbox, Erasure([account_id], email=user.email))
     return open_tokens
+
+
+def _has_open_claim(tx: Transaction, row: OrderRow) -> bool:
+    """Return whether the seller has yet to settle a return or a complaint."""
+    order = load_order(tx, row.thread_id)
+    return bool(order.dispute) or any(line.returning for line in order.lines)
 
 
 def is_finished(order: OrderRow) -> bool:

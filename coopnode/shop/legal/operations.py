@@ -70,13 +70,13 @@ def get_legal_template(
         raise NotFoundError("Templates exist only in these languages: {choices}.", choices=", ".join(i18n.LANGUAGES))
     is_eu = texts.follows_eu_law(tx, context, context.member_id)
     is_british = get_shop_country(tx, context) == "GB"
-    # Britain has kept the EU's consumer and privacy law, but has no online withdrawal function.
+    # Britain has kept the EU's consumer and privacy law.
     stem = kind if is_eu or is_british or kind is LegalTextKind.IMPRINT else f"general_{kind}"
     template = (resources.files(__package__) / "templates" / language / f"{stem}.md").read_text("utf-8")
     settings = load_invoice_settings(tx)
     with i18n.use_locale(language):
         values = _describe_business(get_issuer(tx, context, settings)) | {"years": str(settings.retention_years)}
-    values |= {"withdrawal_path": "/withdraw" if is_eu else ""}
+    values |= {"withdrawal_path": "/withdraw" if is_eu or is_british else ""}
     if is_british:
         template = re.sub("GDPR|DSGVO|RGPD", "UK GDPR", template)
     lines = [

@@ -11,12 +11,12 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from coopnode.common.country_defaults import has_eu_rules
+from coopnode.common.country_defaults import has_eu_rules, has_withdrawal_right
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message, _, get_country
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.shop_country import shows_eu_features
+from coopnode.node.state.shop_country import get_shop_country, shows_eu_features
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import legal_texts
@@ -71,6 +71,15 @@ def follows_eu_law(tx: Transaction, context: NodeContext, member_id: bytes) -> b
     else:
         is_in_eu = has_eu_rules(SellerTerms(tx, context, member_id).get_profile().get("country", ""))
     return is_in_eu or any(text.kind == LegalTextKind.IMPRINT for text in load_texts(tx, context, member_id))
+
+
+def offers_withdrawal(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
+    """Return whether pages link to the withdrawal function for a seller."""
+    if member_id == context.member_id:
+        country = get_shop_country(tx, context)
+    else:
+        country = SellerTerms(tx, context, member_id).get_profile().get("country", "")
+    return has_withdrawal_right(country) or follows_eu_law(tx, context, member_id)
 
 
 def get_headings(tx: Transaction, context: NodeContext, member_id: bytes) -> Mapping[str, Message]:

@@ -20,7 +20,7 @@ from msgspec import Struct
 import coopnode
 from coopnode.common import i18n, regions
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
-from coopnode.common.country_defaults import has_eu_rules, has_net_prices
+from coopnode.common.country_defaults import has_eu_rules, has_net_prices, has_withdrawal_right
 from coopnode.common.features import Module, get_modules, list_shop_features
 from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
@@ -187,6 +187,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         describe_action=audit_descriptions.describe_action,
         shop_country=i18n.get_country,
         has_eu_rules=has_eu_rules,
+        has_withdrawal_right=has_withdrawal_right,
         has_net_prices=has_net_prices,
         order_button_label=legal_texts.get_order_button_label,
         vat_id_label=get_vat_id_label,
@@ -293,6 +294,7 @@ async def render_page(
             "can": can,
             "shows_eu_features": node.context.config.eu_features or has_eu_rules(i18n.get_country()),
             "follows_eu_law": partial(_follows_eu_law, tx, node, catalog),
+            "offers_withdrawal": partial(_offers_withdrawal, tx, node, catalog),
             "find_schedules": partial(_find_schedules, tx, node, catalog),
             "find_holiday": partial(_find_holiday, tx, node, catalog),
             "panel_page": panel_page,
@@ -332,6 +334,15 @@ def _follows_eu_law(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, 
         return True
     compute = partial(legal_texts.follows_eu_law, tx, node.context, member_id)
     return catalog.get_or_compute(f"follows_eu_law {member_id.hex()}", compute)
+
+
+def _offers_withdrawal(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str = "") -> bool:
+    """Like `legal_texts.offers_withdrawal` for a member in hex, by default the site's operator."""
+    member_id = bytes.fromhex(member) or node.context.member_id
+    if member_id == node.context.member_id:
+        return has_withdrawal_right(i18n.get_country()) or _follows_eu_law(tx, node, catalog)
+    compute = partial(legal_texts.offers_withdrawal, tx, node.context, member_id)
+    return catalog.get_or_compute(f"offers_withdrawal {member_id.hex()}", compute)
 
 
 def _find_schedules(
@@ -381,6 +392,7 @@ def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any
         "is_logged_in": False,
         "can": lambda _name: False,
         "follows_eu_law": lambda: False,
+        "offers_withdrawal": lambda: False,
         "language": i18n.get_locale(),
         "return_path": quote(visitor.path, safe=""),
     }

@@ -7,7 +7,7 @@ from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
-from tests.shop.orders.guest_orders import run_retention
+from tests.shop.orders.guest_orders import list_orders, run_retention, seller_action
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.html_pages import parse_page
@@ -159,6 +159,19 @@ async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: Lo
     assert await phone.is_signed_in()
     await gil.submit("/account/sign-out", everywhere="1")
     assert not await phone.is_signed_in()
+
+
+async def test_deleting_an_account_keeps_an_order_with_an_open_return(shop: RunningNode) -> None:
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    path = await buy_flour(gil, GIL)
+    (order,) = await list_orders(shop)
+    await seller_action(shop, "confirm_payment", amount_minor=order["total"]["minor"])
+    await seller_action(shop, "shipment", status="delivered")
+    await seller_action(shop, "complete")
+    await gil.post(path, {"order": order["id"], "action": "request_return", "quantity0": "1", "text": "Damp"})
+    assert (await gil.submit("/account/delete")).status == 303
+    assert "Your return or complaint" in (await gil.page(path)).text
 
 
 async def test_operator_can_erase_an_account(shop: RunningNode) -> None:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from coopnode.node.inventory.rpc_schemas import GetInventoryItem
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -101,6 +104,18 @@ async def test_withdrawal_from_the_order_page(shop: RunningNode) -> None:
     for name, value in (("line", 0), ("lines", []), ("lines", [[7, 1]])):
         await post_json(shop, api_path, event | {"data": {name: value}}, 400)
     assert (await post_json(shop, api_path, event))["orders"][0]["status"] == "canceled"
+
+
+@pytest.mark.parametrize(("country", "is_linked"), [("GB", True), ("US", False)])
+async def test_british_shop_links_to_the_withdrawal(shop: RunningNode, country: str, is_linked: bool) -> None:
+    guest, order_path, order = await buy_flour(shop)
+    await shop.perform(rpc(SetProfile), profile={"name": MILL, "country": country})
+    await shop.wait_for_index()
+    links = (await guest.page("/withdrawal")).attribute_values("a", "href")
+    assert (links.count("/withdraw"), "/imprint" in links) == (2 * is_linked, False)
+    links = (await guest.page(order_path)).attribute_values("a", "href")
+    assert (f"{order_path}/{order['id']}/withdraw" in links) == is_linked
+    assert "in the EU or the UK" in (await guest.page("/cart/withdraw")).text
 
 
 async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) -> None:

@@ -278,6 +278,23 @@ async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
     )
 
 
+async def test_deletion_names_what_is_still_open(shop: RunningNode) -> None:
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
+    unaccepted = await guest.buy((members[CORNER], "tin", 6))
+    assert "Settle this first" not in (await guest.page(unaccepted)).text
+    path = await guest.buy((members[MILL], "w1", 2))
+    assert "You still owe The Mill €3.20" in (await guest.page(path)).text
+    await seller_action(shop, "confirm_payment", amount_minor=320)
+    assert "Settle this first" not in (await guest.page(path)).text
+    await seller_action(shop, "confirm_payment", amount_minor=50)
+    await seller_action(shop, "shipment", status="delivered")
+    (order,) = await list_orders(shop)
+    await guest.post(path, {"order": order["id"], "action": "request_return", "quantity0": "1", "text": "Damp"})
+    expected = "Your return or complaint at The Mill is still open. The Mill still owes you €0.50"
+    assert expected in (await guest.page(path)).text
+
+
 async def test_operator_erases_a_guest_by_email_address(shop: RunningNode) -> None:
     guest = GuestBrowser(shop)
     admin = await log_in_admin(shop)
