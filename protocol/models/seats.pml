@@ -73,7 +73,7 @@ active proctype Coop() {
 	byte online, member, first, spares, number;
 	do
 	:: atomic {
-		/* Who is online is independent of the past, so it is chosen anew for each step. */
+		/* Who is online is independent of the past, so it is chosen again for each step. */
 		select(number : 0 .. ALL);
 		online = number;
 		select(number : 0 .. MEMBERS - 1);
