@@ -11,6 +11,8 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.charter import DEFAULT_RULES
+from coopnode.protocol.governance.effect_types import OfficeElection
+from coopnode.protocol.governance.effects import TELLERS_OFFICE, replaces_holders
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
@@ -176,6 +178,13 @@ def test_election_can_replace_the_holders_since_version_2() -> None:
     assert (get_office_holders(harness), get_office_holders(harness, "chair")) == ([2], [3])
     with raises_rejection(RejectionReason.WRONG_SHAPE):
         elect_members(make_coop(4, rules_version=1), 0, replace=True)
+
+
+def test_only_tellers_are_replaced_without_being_asked() -> None:
+    board: OfficeElection = {"kind": "elect", "office": "board", "candidates": [], "term_ms": DAY_MS}
+    assert not replaces_holders(board)
+    assert replaces_holders({**board, "replace": True})
+    assert replaces_holders({**board, "office": TELLERS_OFFICE})
 
 
 def test_election_requires_valid_candidates_and_method() -> None:
