@@ -152,6 +152,7 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
         assert ("bert keeps this office until" in output) == is_warned
 
 
+@pytest.mark.all_parts
 def test_one_election_replaces_the_treasurer(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, carl, _dora = members.values()
 
