@@ -425,9 +425,8 @@ class InMemoryCoop:
                     self.run_post_commit(name, post_commit)
 
     def run_post_commit(self, name: str, post_commit: PostCommit) -> None:
-        """Do a running node's post-commit work: mark as announced, broadcast and pull."""
+        """Do a running node's post-commit work: broadcast and pull."""
         member = self.members[name]
-        member.context.mark_announced(post_commit)
         items = [*post_commit.items, *post_commit.own_items]
         if items and member.context.is_member:
             self.sent.extend(items)

@@ -333,9 +333,6 @@ class NodeRuntime:
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
     ) -> None:
         """Run the follow-up work of a committed transaction: broadcast gossip, start syncs and update the index."""
-        # The high-water mark must be durable before any head is sent.
-        if not all(self.context.publisher.is_marked(published.head) for published in post_commit.published):
-            await self._run_on_writer(self.context.mark_announced, post_commit)
         if self._get_tick_due_ms() < self._tick_due_ms:
             self._tick_rescheduled.set()
         self.relay_items(self.throttle.charge_authors(post_commit, source, pushed=pushed), source, pushed=pushed)

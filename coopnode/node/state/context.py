@@ -6,6 +6,7 @@ thread and sends the resulting `PostCommit`.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
@@ -50,7 +51,7 @@ from coopnode.node.state.replica_scope import ReplicaScopeResolver
 from coopnode.node.state.supervision import TaskSupervisor
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.node.state.wakeups import NodeChange, TaskWakeups
-from coopnode.node.storage import Database, Transaction, disk_reserve, open_database
+from coopnode.node.storage import Database, StorageError, Transaction, disk_reserve, open_database
 from coopnode.node.storage.import_draft import ImportDraft
 from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.catalog.head import SignedHead, decode_head
@@ -73,6 +74,8 @@ from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import DeflatedDelta, GossipItem, ItemKind
+
+log = logging.getLogger(__name__)
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -130,6 +133,7 @@ class NodeContext:
         """Whether we were a member at the last `process_pending` call."""
         if keys.signing_seed:
             database.write(self._start)
+            self._mark_committed_heads()
         else:  # read-only: another process holds the data directory
             database.read(self.reload)
 
@@ -224,7 +228,18 @@ class NodeContext:
     def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in one transaction; on failure, roll back the in-memory state too."""
         with self._restore_on_error():
-            return self.database.write(function, *args, **kwargs)
+            result = self.database.write(function, *args, **kwargs)
+        self._mark_committed_heads()
+        return result
+
+    def _mark_committed_heads(self) -> None:
+        if not self.publisher.has_unmarked_head:
+            return
+        try:
+            self.database.read(self.publisher.mark_committed)
+        except (OSError, StorageError) as error:
+            # The change is committed, so it must not be reported as failed. The next write tries again.
+            log.warning("Cannot update the high-water mark: %s", error)
 
     def commit(
         self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
@@ -234,8 +249,7 @@ class NodeContext:
 
     def write_offline(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Like `write`, for a function that may publish while no node runs. Peers are told at the next start."""
-        result, post_commit = self.commit(function, *args, **kwargs)
-        self.mark_announced(post_commit)  # or the next start would assume a restored backup
+        result, _post_commit = self.commit(function, *args, **kwargs)
         return result
 
     @contextmanager
@@ -649,11 +663,6 @@ class NodeContext:
             self.exhausted_bucket = account.get_limiting_bucket(now_ms, cost)
             self.publish_due_ms = now_ms + wait_ms
         return wait_ms > 0
-
-    def mark_announced(self, post_commit: PostCommit) -> None:
-        """Record our new catalog versions outside the database, to detect a restore. Call before sending them."""
-        for published in post_commit.published:
-            self.database.read(self.publisher.mark_announced, published.head)
 
     # Creating, inviting and joining
 

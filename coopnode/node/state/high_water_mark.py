@@ -1,7 +1,7 @@
 """The high-water mark: the latest catalog version that this node has announced, stored outside the database.
 
-The file is synced to disk before a new version is sent to peers, so it reveals a database restored from backup. See
-protocol/spec/catalog.md.
+The file is synced to disk after a new version is committed and before it is announced, so it reveals a database
+restored from backup. See protocol/spec/catalog.md.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ A restore, a rollback that nobody noticed and a second copy of the node all leav
 descend from. They are handled alike when a peer shows one: the node switches its number series, asks for lost messages
 and merges that branch (`catalog_history.py`, `catalog_merge.py`). It halts only while another copy is running too.
 
-Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md, section 3.4.
+Runs in a write transaction. Call `mark_committed` after the commit. See protocol/spec/catalog.md, section 3.4.
 """
 
 from __future__ import annotations
@@ -157,6 +157,8 @@ class CatalogPublisher:
         self._peer_count = 0
         """How many other members the co-op has."""
         self._marked_versions: dict[int, StreamVersion] = {}
+        self.has_unmarked_head = False
+        """Whether a head was signed since the last `mark_committed`."""
         self._last_known_ms = 0
         """When the database last received gossip before this run."""
         self._head_cache: dict[int, tuple[bytes, SignedHead]] = {}
@@ -221,7 +223,7 @@ class CatalogPublisher:
             self._store_head(tx, head)
         if not catalog_history.is_known(tx, head):
             catalog_history.accept_until(tx, head.stream.number, head.version)
-        self.mark_announced(tx, head)
+        self._mark_head(tx, head)
 
     def snapshot(self) -> PublisherState:
         """Return a copy of the in-memory state, for `restore` if the transaction fails."""
@@ -455,7 +457,7 @@ class CatalogPublisher:
     def publish(self, tx: Transaction, coop_id: bytes, name: str, country: str = "") -> list[PublishedHead]:
         """Apply all queued edits and sign a new version (head) of each part of the catalog that changed.
 
-        Call only when `phase` is READY. Afterward, call `mark_announced`, send the heads to peers and update the read
+        Call only when `phase` is READY. Afterward, call `mark_committed`, send the heads to peers and update the read
         models. *name* and *country* are for the first profile.
         """
         if self.get_own_head(tx) is None and not self._has_profile(tx):
@@ -493,19 +495,24 @@ class CatalogPublisher:
             tx.catalogs.delete_deltas(stream_state)
             self._sign_head(tx, _StreamDraft(stream_state), head, coop_id)
 
-    def is_marked(self, head: SignedHead) -> bool:
-        """Return whether `mark_announced` has nothing to do. Thread-safe."""
-        return self._marked_versions.get(head.stream.number) == head.version
-
     def has_version(self, tx: Transaction, version: StreamVersion) -> bool:
         """Return whether this database has signed or merged a version of the public catalog."""
         is_latest = self._marked_versions.get(STREAM_PUBLIC) == version
         return is_latest or catalog_history.has_version(tx, STREAM_PUBLIC, version)
 
-    def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
-        """Record a catalog version outside the database, to detect a restore. Call before sending it to peers."""
+    def mark_committed(self, tx: Transaction) -> None:
+        """Record the latest catalog version outside the database, to detect a restore.
+
+        Call it between transactions, before announcing the heads. A mark that ran ahead of the commit would make a
+        crash or a rollback look like a restore, which changes the order and invoice numbers.
+        """
+        for head in self.get_own_heads(tx):
+            self._mark_head(tx, head)
+        self.has_unmarked_head = False
+
+    def _mark_head(self, tx: Transaction, head: SignedHead) -> None:
         number = head.stream.number
-        if self.is_marked(head):
+        if self._marked_versions.get(number) == head.version:
             return
         nonce = tx.meta.get("store_nonce")
         assert nonce is not None
@@ -590,9 +597,7 @@ class CatalogPublisher:
         catalog_history.record_head(tx, head, draft.history)
         self._parent_id = head.head_id
         seq = tx.catalogs.set_head(stream_state, signed.to_bytes())
-        # Mark before the commit, after which readers can serve the head. A crash in between looks like a restore and
-        # only costs an epoch.
-        self.mark_announced(tx, head)
+        self.has_unmarked_head = True
         return PublishedHead(head, draft.changed, seq, delta if can_push_delta(head, delta) else None)
 
     def _store_head(self, tx: Transaction, head: SignedHead) -> None:

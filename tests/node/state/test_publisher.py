@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -14,7 +15,7 @@ from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.runtime.rpc_schemas import TakeOverPublishing
 from coopnode.node.state import fork_report, high_water_mark, keystore
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.publisher import MAX_MERGE_WAIT_MS, HaltReason, PublisherPhase
+from coopnode.node.state.publisher import MAX_MERGE_WAIT_MS, NUMBER_SERIES_KEY, HaltReason, PublisherPhase
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
 from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS
@@ -171,44 +172,40 @@ def get_mark_version(net: InMemoryCoop, name: str) -> StreamVersion | None:
     return None if mark is None else mark.version
 
 
-def test_mark_is_written_before_head_is_committed(trio: InMemoryCoop) -> None:
+def queue_and_publish(tx: Transaction, context: NodeContext) -> None:
+    tx.pending_edits.add([("other", b"key", b"\xa1x")])
+    context.publish(tx)
+
+
+def test_mark_is_written_before_head_is_announced(trio: InMemoryCoop) -> None:
     anna = trio["anna"].context
-    seen = []
-
-    def publish(tx: Transaction) -> None:
-        tx.pending_edits.add([("other", b"key", b"\xa1x")])
-        anna.publish(tx)
-        seen.append((get_mark_version(trio, "anna"), tx.post_commit.published[0].head.version))
-        assert anna.database.read(anna.publisher.get_own_head) != tx.post_commit.published[0].head, "not committed yet"
-
-    anna.write(publish)
-    [(marked, signed)] = seen
-    assert marked == signed
+    _, post_commit = anna.commit(queue_and_publish, anna)
+    assert get_mark_version(trio, "anna") == post_commit.published[0].head.version
 
 
-def test_crash_between_mark_and_commit_costs_one_epoch(trio: InMemoryCoop) -> None:
+@pytest.mark.parametrize("how", ["crash", "savepoint"])
+def test_head_that_was_never_committed_is_no_sign_of_a_restore(trio: InMemoryCoop, how: str) -> None:
     anna = trio["anna"].context
     before = trio["anna"].version
 
-    def publish_and_crash(tx: Transaction) -> None:
-        tx.pending_edits.add([("other", b"key", b"\xa1x")])
-        anna.publish(tx)
-        raise KeyboardInterrupt
+    def publish_and_undo(tx: Transaction) -> None:
+        tx.begin_savepoint()
+        queue_and_publish(tx, anna)
+        if how == "crash":
+            raise KeyboardInterrupt
+        tx.end_savepoint(roll_back=True)
 
     trio.clock.tick()
-    with pytest.raises(KeyboardInterrupt):
-        anna.write(publish_and_crash)
-    marked = get_mark_version(trio, "anna")
-    assert marked is not None
-    assert marked > before == trio["anna"].version
+    with suppress(KeyboardInterrupt):
+        anna.write(publish_and_undo)
     restart(trio, "anna")
     trio.connect("anna")
-    assert trio["anna"].version.epoch == before.epoch + 1
-    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}
+    assert trio["anna"].version == before
+    assert trio["anna"].context.database.read(lambda tx: tx.meta.get(NUMBER_SERIES_KEY)) is None
 
 
 def test_mark_behind_database_is_updated_at_start(trio: InMemoryCoop) -> None:
-    """Older versions could leave this state after a crash. Peers are served from the database."""
+    """A crash can leave this state. Peers are served from the database."""
     old = high_water_mark.load_mark(trio.get_data_dir("anna").high_water)
     trio.publish_listings("anna", {"flour": "second"})
     assert old is not None
@@ -219,18 +216,16 @@ def test_mark_behind_database_is_updated_at_start(trio: InMemoryCoop) -> None:
     assert trio["anna"].version.epoch == 0
 
 
-def test_failed_mark_write_prevents_publishing(trio: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_mark_write_is_repeated_with_the_next_write(trio: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     def raise_disk_full(*_: object) -> None:
-        raise StorageError("The disk is full")
+        raise OSError("The disk is full")
 
-    before = trio["anna"].version
     monkeypatch.setattr(high_water_mark, "save_mark", raise_disk_full)
-    with pytest.raises(StorageError):
-        trio.publish_listings("anna", {"flour": "second"})
-    assert trio["anna"].version == before
+    trio.publish_listings("anna", {"flour": "second"})
+    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "second"}
     monkeypatch.undo()
-    trio.publish_listings("anna", {"flour": "third"})
-    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "third"}
+    trio["anna"].context.write(lambda tx: None)
+    assert get_mark_version(trio, "anna") == trio["anna"].version
 
 
 def get_store_nonce(net: InMemoryCoop, name: str) -> bytes | None:
