@@ -442,7 +442,10 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
     fields = msgspec.structs.asdict(body)
     del fields["occurred_at_ms"]
-    order = call.execute(CreateOrder(**fields))
+    prices = {item.sku: item.price_minor for item in body.items if item.price_minor is not None}
+    if any(item.price_minor != prices.get(item.sku) for item in body.items):
+        raise InvalidInputError("Enter each product only once.")
+    order = call.execute(CreateOrder(**fields, prices=prices))
     return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
 
 

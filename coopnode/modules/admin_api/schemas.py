@@ -432,7 +432,15 @@ class ImageOrderInput(AdminInput, frozen=True, kw_only=True):
 
 
 class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A SKU and quantity, sold at its listed price."""
+    """A SKU and quantity."""
+
+    price_minor: Annotated[
+        Natural | None,
+        describe_field(
+            "The unit price that you charged, gross or net like the line's `unit_price`. "
+            "Default: the current price. Needs customer_prices:write."
+        ),
+    ] = None
 
 
 class NewOrderInput(AdminInput, frozen=True, kw_only=True):

@@ -39,7 +39,7 @@ from coopnode.shop.discounts import codes
 from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import OrderTable, ReservationRow
-from coopnode.shop.payments.status import is_entered_by_seller, iter_events
+from coopnode.shop.payments.status import have_goods_left, is_entered_by_seller, iter_events
 from coopnode.shop.shipping import delivery_days
 
 RESERVATION_TTL_MS = 20 * 60 * 1000
@@ -77,17 +77,22 @@ def get_available_quantity(
     return decode_decimal(Decimal(available_milli) / 1_000)
 
 
+def get_held_milli(tx: Transaction, sku: str) -> int:
+    """Return what placed orders hold of a SKU until the seller responds, which leaves out quotes."""
+    return tx.table(OrderTable).get_reserved_milli(sku, DEFAULT_LOCATION, MAX_TIME_MS - 1, exclude_thread_id=b"")
+
+
 def _get_own_reservation_milli(tx: Transaction, context: NodeContext, thread_id: bytes, sku: str) -> int:
     rows = tx.table(OrderTable).list_reservations(thread_id)
     return sum(row.quantity_milli for row in rows if row.sku == sku and row.expires_at_ms > context.env.now_ms())
 
 
 def _undo_staff_sales(tx: Transaction, sku: str, quantity_milli: int) -> int:
-    """Return a product's stock without the orders that staff have entered since its last count or loss."""
+    """Return a product's stock without the unshipped orders that staff have entered since its last count or loss."""
     free_milli = quantity_milli - stock_ledger.load_deficit(tx, sku, quantity_milli)
     for row in tx.stock_movements.list_latest(sku, MAX_TRACED_MOVEMENTS):
         if row.reference and (order := reduce_thread(load_thread(tx, row.reference))):
-            if is_entered_by_seller(order):
+            if is_entered_by_seller(order) and not have_goods_left(order):
                 free_milli -= row.delta_milli
         elif row.reason in stock_ledger.ABSOLUTE_REASONS or row.delta_milli < 0:
             break

@@ -439,11 +439,13 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
 
     This replaces `idempotency_key`: each change can be ordered once.
     """
+    prices: dict[str, int] = field(default_factory=dict)
+    """By SKU, the unit price in minor units that was charged, where that may not be the listed one."""
 
     def list_permissions(self) -> list[Permission]:
-        """A discount, the payment, the handover and exceeding the stock need their own permissions."""
+        """Other prices, the payment, the handover and exceeding the stock need their own permissions."""
         further = {
-            Permission.CUSTOMER_PRICES_WRITE: bool(self.discount),
+            Permission.CUSTOMER_PRICES_WRITE: bool(self.discount or self.prices),
             Permission.PAYMENTS_CONFIRM: self.is_paid,
             Permission.SHIPMENTS_WRITE: self.is_handed_over,
             Permission.STOCK_WRITE: self.correct_stock or self.is_backorder,

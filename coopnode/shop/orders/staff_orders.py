@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from decimal import Decimal
 from fractions import Fraction
 
 import msgspec
@@ -47,6 +48,7 @@ from coopnode.shop.orders import (
     automatic_texts,
     buyer_automation,
     customers,
+    debt_controls,
     descriptions,
     loading,
     notifications,
@@ -155,6 +157,7 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.ACCEPT, {})
     if request.addition_to:
         _keep_proposed_prices(mailbox, thread_id, request.addition_to)
+    _set_prices(mailbox, thread_id, request)
     try:
         discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
         if discount_minor or discount_bp:
@@ -162,6 +165,19 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
     except InvalidInputError as error:
         raise error.for_field("discount") from None
     return thread_id
+
+
+def _set_prices(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
+    """Amend the lines whose entered price is not the quoted one. Raises InvalidInputError."""
+    if not request.prices:
+        return
+    if request.discount_code or request.addition_to:
+        raise InvalidInputError("An order with its own prices can take only a discount that you enter.")
+    order = operations.load_order(mailbox.tx, thread_id)
+    quoted = {line.quoted["sku"]: line.quoted["unit_price_minor"] for line in order.total.lines if not line.is_deposit}
+    if prices := {sku: price for sku, price in request.prices.items() if price != quoted.get(sku)}:
+        with debt_controls.checking_debt(mailbox.tx, mailbox.context, thread_id):
+            send_amendment(mailbox, thread_id, OrderChanges(prices=prices))
 
 
 def _load_withdrawn_proposal(tx: Transaction, name: str) -> tuple[OrderState, OrderEvent]:
@@ -245,7 +261,13 @@ def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         stock_milli = load_quantity(tx, context, sku)
         if stock_milli is not None and request.is_backorder:
             continue
-        # A correction does not free the goods that others have reserved.
+        if stock_milli is not None and request.is_handed_over:
+            # The customer at the counter comes before any quote, and with a correction also before a waiting order.
+            held_milli = 0 if request.correct_stock else reservations.get_held_milli(tx, sku)
+            available = decode_decimal(Decimal(max(0, stock_milli - held_milli)) / 1_000)
+            if quantity <= available:
+                continue
+        # Otherwise, a correction does not free the goods that others have reserved.
         if request.correct_stock and stock_milli == available * 1_000:
             corrections.append(StockChange(sku, delta_milli=int((quantity - available) * 1_000)))
             continue

@@ -133,3 +133,28 @@ async def test_count_does_not_include_what_others_did_after_it(market: OrderEnvi
         # Staff enter a parcel that had left before the count.
         market.send_event("anna", order, "shipment", lines=[[0, 1]], shipped_ms=yesterday)
         assert (await shop.json("GET /stock/flour"))["quantity"] == 41
+
+
+@pytest.mark.parametrize("price_minor", [0, 200, 250, 300])
+async def test_counter_sale_is_paid_and_refunded_at_the_price_of_the_till(
+    market: OrderEnvironment, price_minor: int
+) -> None:
+    items = [{"sku": "flour", "quantity": 3, "price_minor": price_minor}]
+    async with serve_shop(market) as shop:
+        order = await shop.json("POST /orders", {"items": items, "is_paid": True, "is_handed_over": True})
+        assert (order["status"], order["total"]["minor"]) == ("completed", 3 * price_minor)
+        assert order["paid"]["minor"] == 3 * price_minor
+        order = await shop.json(f"POST /orders/{order['id']}/returns", {"lines": [{"line": 0, "quantity": 1}]})
+        assert order["balance_due"]["minor"] == -price_minor
+
+
+async def test_price_of_the_till_must_be_permitted_and_unambiguous(market: OrderEnvironment) -> None:
+    item = {"sku": "flour", "quantity": 1, "price_minor": 300}
+    async with serve_shop(market) as shop:
+        token = await shop.add_token("till", scopes=["orders:read", "orders:write"])
+        assert (await shop.call("POST /orders", {"items": [item]}, token=token)).status == 403
+        for other in (item | {"price_minor": 200}, {"sku": "flour", "quantity": 1}):
+            assert (await shop.call("POST /orders", {"items": [item, other]})).status == 400
+        assert (await shop.json("GET /stock/flour"))["quantity"] == 50
+        order = await shop.json("POST /orders", {"items": [item, item], "discount": "10%"})
+        assert order["total"]["minor"] == 540

@@ -467,3 +467,24 @@ def test_completed_pickup_stays_on_the_list_until_it_is_paid(env: OrderEnvironme
     completed = run(env, SubmitOrderAction, order=order, action="complete", side="seller")
     assert completed["next_action"] == "confirm_payment"
     assert run(env, SubmitOrderAction, order=order, action="confirm_payment", side="seller")["next_action"] == ""
+
+
+@pytest.mark.parametrize(("quantity", "correct_stock", "left"), [(45, False, "5"), (45, True, "5"), (53, True, "0")])
+def test_counter_sale_comes_before_a_quote(
+    env: OrderEnvironment, quantity: int, correct_stock: bool, left: str
+) -> None:
+    quote = env.buy(("flour", 10), price_limit=None)
+    assert enter(env, quantity, is_handed_over=True, correct_stock=correct_stock)["number"]
+    env.send_event("bert", quote, "place_order")
+    assert env.view_order("anna", quote)["status"] in ("quoted", "rejected")
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
+
+
+def test_counter_sale_takes_goods_of_a_waiting_order_only_with_a_correction(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=False)
+    assert env.view_order("anna", env.buy(("flour", 10)))["status"] == "ordered"
+    with pytest.raises(InvalidInputError, match="flour"):
+        enter(env, 45, is_handed_over=True)
+    enter(env, 45, is_handed_over=True, correct_stock=True)
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == "5"

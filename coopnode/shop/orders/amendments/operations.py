@@ -90,6 +90,8 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
     with sending.checking_event():
         transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)
         draft = _change_quantities(mailbox, thread_id, order, changes)
+        if changes.prices:
+            draft = _change_prices(draft, changes.prices)
         if changes.remove_discounts:
             draft = drafts.remove_discounts(draft)
         if changes.shipping_fee_minor is not None:
@@ -111,7 +113,7 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
 
 def _is_weighing(order: OrderState, changes: OrderChanges) -> bool:
     """Return whether the changes only enter final weights."""
-    if changes.discount_minor or changes.discount_bp or changes.remove_discounts:
+    if changes.discount_minor or changes.discount_bp or changes.remove_discounts or changes.prices:
         return False
     current = repricing.get_quantities(order)
     by_weight = {line.quoted["sku"] for line in order.lines if "weight_tolerance_bp" in line.quoted}
@@ -182,6 +184,13 @@ def _check_quantity(
             available=available,
             title=title,
         )
+
+
+def _change_prices(draft: OrderState, prices: dict[str, int]) -> OrderState:
+    numbers = {line.quoted["sku"]: number for number, line in enumerate(draft.lines) if not is_deposit(line.quoted)}
+    if unknown := prices.keys() - numbers.keys():
+        raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(min(unknown)))
+    return drafts.set_prices(draft, {numbers[sku]: {"unit_price_minor": price} for sku, price in prices.items()})
 
 
 def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:

@@ -12,12 +12,14 @@ from coopnode.shop.orders.schemas import AmendmentSchema
 
 
 class OrderChanges(Struct, kw_only=True):
-    """What a seller wants to change. Quantities apply first, then the shipping fee, then the discount."""
+    """What a seller wants to change. Quantities apply first, then prices and the shipping fee, then the discount."""
 
     quantities: list[tuple[str, Quantity]] = field(default_factory=list)
     """(SKU, new quantity including what has shipped). A new SKU adds a line, and 0 removes one."""
     keep_prices: bool = False
     """Do not evaluate quantity prices and shipping rates again."""
+    prices: dict[str, int] = field(default_factory=dict)
+    """By SKU, a unit price in minor units that replaces the line's price and discounts."""
     shipping_fee_minor: int | None = None
     """Gross or net, like the current fee."""
     discount_minor: int = 0
