@@ -241,20 +241,11 @@ def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]
     methods = []
     for order in orders:
         if not order.is_combined_delivery:
-            items += [(order.member, quantity, sku) for sku, quantity in _list_bought_items(order) if sku]
+            items += [(order.member, quantity, sku) for sku, quantity in order.wanted_items if sku]
             if order.shipping_method and not order.collector:
                 methods.append(("shipping_method", f"{order.member}:{order.shipping_method.name}"))
     fields = get_cart_fields(items)
     return fields + methods if fields else []
-
-
-def _list_bought_items(order: OrderView) -> list[tuple[str, Quantity]]:
-    """Return an order's (SKU, quantity) after its changes, or as requested if nothing at all is supplied."""
-    lines = [line for line in order.lines if line.supplied and not line.is_deposit]
-    if not lines:
-        return [(item.sku, item.quantity) for item in order.requested_items]
-    # A final weight is not a quantity that can be ordered.
-    return [(line.sku, line.ordered if line.weight_tolerance_bp else line.supplied) for line in lines]
 
 
 def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[str, str]]:

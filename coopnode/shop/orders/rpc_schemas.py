@@ -233,6 +233,8 @@ class OrderView(Struct, kw_only=True):
     is_rfq: bool
     """Whether the buyer has asked a person for prices."""
     requested_items: list[RequestedItem]
+    wanted_items: list[tuple[str, Quantity]]
+    """The (SKU, quantity) with which to buy the order again."""
     lines: list[OrderLineView]
     discounts: list[schemas.OrderDiscountSchema]
     pending_amendment: schemas.AmendmentSchema | None

@@ -46,6 +46,7 @@ from coopnode.shop.invoices import builder, issuing, signed_accounts
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.legal import withdrawals
 from coopnode.shop.orders import (
+    buy_again,
     buyer_automation,
     descriptions,
     handlers,
@@ -157,6 +158,7 @@ def build_order_view(
         and bool(buyer_automation.list_unaddressed_methods(mailbox.tx, thread_id, order)),
         is_rfq="rfq" in request,
         requested_items=_list_requested_items(catalog, seller_id, order),
+        wanted_items=buy_again.list_wanted_items(order),
         lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
         discounts=amendment_views.list_discounts(order),
         pending_amendment=None

@@ -45,11 +45,11 @@ async def test_member_buys_a_quotes_products_again_at_todays_prices(market: Orde
         assert "€25.00" in parse_page(cart).text
 
 
-async def test_canceled_items_are_not_bought_again(market: OrderEnvironment) -> None:
+async def test_items_that_the_buyer_canceled_are_not_bought_again(market: OrderEnvironment) -> None:
     market.net.run_operation("anna", rpc(AddListing), sku="rye", listing=order_environment.FLOUR)
     order = market.buy(("flour", 5), ("rye", 1))
     market.send_event("anna", order, "accept")
-    market.send_event("anna", order, "cancel", lines=[[0, 2], [1, 1]])
+    market.send_event("bert", order, "cancel", lines=[[0, 2], [1, 1]])
     async with serve_member(market.net, "bert") as node:
         bert = await log_in_admin(node)
         page = html.fromstring((await bert.get(f"{ORDERS}/{order}?side=buyer")).text)

@@ -155,6 +155,29 @@ def test_final_weight_replaces_a_pending_weight(shop: OrderEnvironment) -> None:
     assert (view["total"]["minor"], view["pending_amendment"]) == (1_295, None)
 
 
+def test_buying_again_ignores_shortages_substitutes_and_final_weights(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"), ("PAN", 2), ("MILK", 6), ("NET", 1))
+    run(shop, ReportShortage, sku="MILK", available=4)
+    run(shop, ReportShortage, sku="NET", available=0)
+    run(shop, ReportShortage, sku="PAN", available=1, substitute="SCREW")
+    amend(shop, order, ("CHEESE", "0.52"))
+    answer(shop, order, "accept_amendment")
+    wanted = {sku: str(quantity) for sku, quantity in shop.view_order("bert", order)["wanted_items"]}
+    assert wanted == {"CHEESE": "0.5", "PAN": "2", "MILK": "6", "NET": "1"}
+
+
+def test_buying_again_follows_the_buyers_own_changes(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 2), ("NET", 1), ("SCREW", 9))
+    amend(shop, order, ("PAN", 3), ("MILK", 6))
+    answer(shop, order, "accept_amendment")
+    amend(shop, order, ("BIG", 1))
+    answer(shop, order, "reject_amendment")
+    shop.send_event("bert", order, "cancel", lines=[[1, 1], [3, 2]])
+    assert dict(shop.view_order("bert", order)["wanted_items"]) == {"PAN": 3, "SCREW": 9, "MILK": 4}
+    shop.send_event("bert", order, "cancel")
+    assert dict(shop.view_order("bert", order)["wanted_items"]) == {"PAN": 3, "SCREW": 9, "MILK": 4}
+
+
 @pytest.mark.parametrize(("action", "total_minor"), [("accept_amendment", 1_298), ("reject_amendment", 1_295)])
 def test_final_weight_keeps_an_offered_substitute(shop: OrderEnvironment, action: str, total_minor: int) -> None:
     order = pick_up(shop, ("CHEESE", "0.5"), ("PAN", 1))
