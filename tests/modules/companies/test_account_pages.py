@@ -5,7 +5,10 @@ from __future__ import annotations
 import csv
 import io
 
+import pytest
+
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
+from coopnode.shop.orders.batches.rpc_schemas import ReportShortage
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.modules.companies.company_shop import ADA, PATH, RITA, coop, open_checkout, set_up_company, shop
 from tests.shop.orders.guest_orders import run_retention
@@ -122,3 +125,25 @@ async def test_approver_sees_that_a_request_repeats(shop: RunningNode) -> None:
     assert "Every 2 weeks" in (await ada.page(path)).text
     await ada.submit(path, decision="rejected")
     assert "Every 2 weeks" not in (await ada.page(path)).text
+
+
+@pytest.mark.parametrize("decision", ["rejected", "withdrawn"])
+async def test_request_that_was_not_ordered_goes_back_into_the_cart(shop: RunningNode, decision: str) -> None:
+    ada, rita = await set_up_company(shop)
+    await rita.post("/cart/checkout", await open_checkout(rita))
+    path = f"{PATH}/orders/1"
+    assert "add" not in hidden_fields(await rita.page(path))
+    await (ada if decision == "rejected" else rita).submit(path, decision=decision)
+    page = await rita.page(path)
+    assert "Add all to cart" in page.text
+    assert hidden_fields(page)["add"] == f"{shop.node.context.member_id.hex()}:2:w1"
+    await rita.post("/cart", hidden_fields(page))
+    assert "Wheat flour" in (await rita.page("/cart")).text
+
+
+async def test_purchase_is_bought_again_in_full_after_a_shortage(shop: RunningNode) -> None:
+    ada, _rita = await set_up_company(shop)
+    await ada.post("/cart/checkout", await open_checkout(ada))
+    result = await shop.node.execute(ReportShortage(sku="w1", available=1))
+    assert len(result.updated) == 1
+    assert hidden_fields(await ada.page(f"{PATH}/orders/1"))["add"] == f"{shop.node.context.member_id.hex()}:2:w1"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from aiohttp import web
 
@@ -17,9 +17,12 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyTable, Purchas
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.unit_prices import describe_sale_unit
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.server.api.catalog import parse_int_param
 from coopnode.node.server.headers import download_response
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers.pages.session import BuyerAuth
 from coopnode.shop.buyers.sign_in import BuyerSession
 from coopnode.shop.cart import estimate
@@ -27,7 +30,10 @@ from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import SellerCartSchema
+from coopnode.shop.orders.filters import get_cart_fields, get_reorder_cart_fields
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.orders.views import build_order_view
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.redirects import see_other
 
@@ -122,6 +128,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             "content": content,
             "drafts": [] if orders else list(build_drafts(tx, catalog, access, purchase)),
             "orders": [spend.add_details(tx, order) for _purchase, order in orders],
+            "cart_fields": _build_cart_fields(tx, context, catalog, purchase, [order for _purchase, order in orders]),
             "reasons": service.explain_pending(tx, context, purchase),
             "access_token": service.get_access_token(context, purchase) if is_live else "",
         }
@@ -196,6 +203,41 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     yield CompanyPage(auth, f"{COMPANY_PATH}/spend", "spend", build, _SPEND_ROLES).route
     yield auth.page_route(f"{COMPANY_PATH}/spend.csv", download)
     yield auth.page_route(f"{COMPANY_PATH}/invoices.zip", download)
+
+
+def _build_cart_fields(
+    tx: Transaction,
+    context: NodeContext,
+    catalog: CatalogReader,
+    purchase: PurchaseRow,
+    orders: Sequence[spend.CompanyOrder],
+) -> list[tuple[str, str]]:
+    """Return the form fields that put a decided purchase into the cart, for the same way of delivery."""
+    if purchase.status in (PurchaseStatus.REJECTED, PurchaseStatus.WITHDRAWN):
+        drafts = [draft for draft in service.load_request(purchase).drafts if not draft.stops]
+        fields = get_cart_fields(
+            (draft.seller.hex(), quantity, sku) for draft in drafts for sku, quantity in draft.items
+        )
+        methods = [
+            ("shipping_method", f"{draft.seller.hex()}:{limit.shipping_method}")
+            for draft in drafts
+            if (limit := draft.price_limit) and limit.shipping_method and not limit.collector_id
+        ]
+        return fields + methods if fields else []
+    mailbox = MessageBox(tx, context)
+    views = [
+        build_order_view(mailbox, order.thread_id, load_order(tx, order.thread_id), OrderSide.BUYER, catalog)
+        for order in orders
+        if not order.is_imported
+    ]
+    imported_items = [
+        (order.seller.hex(), line.quantity, line.sku)
+        for order in orders
+        if order.is_imported
+        for line in order.lines
+        if not line.is_deposit
+    ]
+    return get_cart_fields(imported_items) + get_reorder_cart_fields(views)
 
 
 def _get_number(request: web.Request) -> int:
