@@ -28,7 +28,7 @@ class Permission(StrEnum):
     SHIPMENTS_WRITE = "shipments:write"
     PAYMENTS_READ = "payments:read"
     PAYMENTS_CONFIRM = "payments:confirm"
-    """Record that a customer has paid for an order, and give them its receipt or invoice."""
+    """Record that a customer has paid for an order, give them its receipt or invoice, and pay out for empties."""
     PAYMENTS_WRITE = "payments:write"
     """Correct and refund payments, and reconcile bank statements."""
     INVOICES_READ = "invoices:read"

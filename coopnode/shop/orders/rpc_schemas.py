@@ -545,8 +545,8 @@ class ReceiveEmpties(RpcRequest[EmptiesReceipt], tag="order.receive_empties"):
     idempotency_key: Annotated[str, Option("Repeating a key within a week records nothing again.")] = ""
 
     def list_permissions(self) -> list[Permission]:
-        """A payout needs the same permission as any refund."""
-        return [self.permission, Permission.PAYMENTS_WRITE] if self.refund_by else [self.permission]
+        """Whoever takes payments may pay out: unlike a refund, the amount follows from the deposits that were paid."""
+        return [self.permission, Permission.PAYMENTS_CONFIRM] if self.refund_by else [self.permission]
 
 
 class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):

@@ -388,17 +388,23 @@ async def test_cashier_takes_money_but_cannot_take_it_back(node: RunningNode) ->
     assert "Ask an owner or a manager" in refused.text
 
 
-async def test_cashier_takes_back_empties_but_records_no_payout(node: RunningNode) -> None:
+async def test_cashier_pays_out_for_empties_and_a_packer_only_takes_them_back(node: RunningNode) -> None:
     await node.node.execute(AddUser("cem", Role.CASHIER))
     listing = {"title": "Beer", "price_minor": 1_000, "currency": "EUR", "deposit_minor": 310}
     await node.node.execute(AddListing("beer", listing))
     cem = await start_session(node, "cem")
     await cem.post_form("/admin/orders/new", sku0="beer", quantity0="4", is_paid="1", is_handed_over="1")
     path = "/admin/orders/empties"
-    assert is_denied(await cem.post_form(path, sku="beer", quantity="2", refund_by="cash"))
+    await node.node.execute(AddUser("pat", Role.FULFILLMENT))
+    pat = await start_session(node, "pat")
+    assert is_denied(await pat.post_form(path, sku="beer", quantity="2", refund_by="cash"))
     for quantity in ("0", "-1", "1.5", "5"):
         assert (await cem.post_form(path, sku="beer", quantity=quantity)).status == 400
-    assert "To be refunded" in (await cem.post_form(path, sku="beer", quantity="2")).text
+    assert "To be refunded" in (await pat.post_form(path, sku="beer", quantity="2")).text
+    assert 'name="refund_by"' in (await cem.get(path)).text
+    # The refund that is still due for the first two is not hers to pay.
+    assert "Pay out €6.20" in (await cem.post_form(path, sku="beer", quantity="2", refund_by="cash")).text
+    assert (await cem.post_form(path, sku="beer", quantity="1", refund_by="cash")).status == 400
 
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:
