@@ -50,6 +50,8 @@ class ShopHoliday(msgspec.Struct, frozen=True):
 
     def describe(self, shop_name: str) -> Message:
         """Tell buyers when the shop is closed."""
+        if self.first_day == self.last_day:
+            return Message("{name} is closed on {day}.", name=shop_name, day=format_day(str(self.first_day)))
         return Message(
             "{name} is closed from {first} through {last}.",
             name=shop_name,

@@ -193,6 +193,13 @@ def test_unpaid_orders_cannot_take_the_only_place_of_every_day(shop: OrderEnviro
     assert statuses.count("accepted") == (len(days) + 1) // 2
 
 
+def test_holiday_of_one_day_names_it_once(shop: OrderEnvironment) -> None:
+    run(shop, SetHoliday, first_day="2027-03-03", last_day="2027-03-03")
+    set_time(shop, "2027-03-03 10:00Z")
+    with pytest.raises(NodeError, match=r"closed on Wed, 3 Mar 2027\."):
+        shop.buy()
+
+
 def test_holiday_closes_its_days_and_then_the_shop_on_every_site(shop: OrderEnvironment) -> None:
     run(shop, AddPaymentMethod, method={"kind": "transfer", "iban": "DE89370400440532013000"})
     unpaid = shop.buy(data={"delivery_date": FRIDAY})
