@@ -315,7 +315,7 @@ class BulkActionInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_f
     close_old_day: Annotated[
         bool | None, describe_field("For move; needs settings:write. Default: true if a whole `date` moves.")
     ] = None
-    restock: Annotated[bool, describe_field("For cancel: whether the goods go back on sale.")] = True
+    restock: Annotated[bool, describe_field("For cancel and not-collected: whether the goods go back on sale.")] = True
 
 
 class ShortageInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -485,10 +485,11 @@ class CloseOrder(RpcRequest[OrderView], tag="order.close"):
     not_collected: Annotated[bool, Option("You still have the goods; put them back into stock.")] = False
     only_before_handover: bool = False
     """Refuse if anything was sent or handed over."""
+    no_restock: Annotated[bool, Option("Do not put the goods back on sale, as with yesterday's bread.")] = False
 
     def list_permissions(self) -> list[Permission]:
         """Giving up on money is for those who handle payments. A driver could otherwise hide the cash they took."""
-        keeps_goods = self.not_collected and self.only_before_handover
+        keeps_goods = self.not_collected and self.only_before_handover and not self.no_restock
         return [self.permission] if keeps_goods else [self.permission, Permission.PAYMENTS_WRITE]
 
 

@@ -436,6 +436,8 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     text = automatic_texts.NOT_COLLECTED if request.not_collected else automatic_texts.NOT_PAID
     for body in expiry.build_expiry_events(order, text):
         fields = {name: value for name, value in body.items() if name != "event"}
+        if request.no_restock:
+            fields["restock"] = False
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind(body["event"]), fields)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 

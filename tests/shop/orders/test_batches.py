@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.permissions import Permission
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -20,9 +21,9 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import indexing, sending
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, ReportShortage, UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import BulkStep, GetDeliveryList, ReportShortage, UpdateOrders
 from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.rpc_schemas import EraseCustomerData, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CloseOrder, EraseCustomerData, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetHoliday
 from tests.shop.shipping.schedules import set_days, set_time
@@ -274,6 +275,33 @@ def test_delivery_list_shows_the_balance_of_prepaid_orders(shop: OrderEnvironmen
     assert set(update(shop, "deliver")) == {owing, overpaid}
     views = [shop.view_order("anna", order) for order in (owing, paying, overpaid)]
     assert [view["next_action"] for view in views] == ["confirm_payment", "", "refund"]
+
+
+@pytest.mark.parametrize("restock", [True, False])
+def test_no_shows_end_together_whether_packed_or_not(shop: OrderEnvironment, restock: bool) -> None:
+    limit = {"max_total_minor": 500, "currency": "EUR", "shipping_method": "pick-up"}
+    unpacked, ready, paid, taken = (shop.buy(("flour", 1), price_limit=limit) for _ in range(4))
+    shop.buy(("flour", 1))  # a delivery
+    later = shop.buy(("flour", 1), price_limit=limit)
+    assert update(shop, "move", orders=[later], new_date=FRIDAY) == [later]
+    update(shop, "ready", orders=[ready, paid])
+    update(shop, "confirm-payment", orders=[paid])
+    update(shop, "deliver", orders=[taken])
+    context = shop.net["anna"].context
+    before = context.database.read(load_quantity, context, "flour")
+    assert set(update(shop, "not-collected", restock=restock)) == {unpacked, ready}
+    assert [shop.view_order("anna", order)["total"]["minor"] for order in (unpacked, ready)] == [0, 0]
+    assert context.database.read(load_quantity, context, "flour") == before + (2_000 if restock else 0)
+    assert update(shop, "not-collected", restock=restock) == []
+
+
+def test_only_those_who_handle_payments_discard_uncollected_goods() -> None:
+    for restock in (True, False):
+        for request in (
+            UpdateOrders(action=BulkStep.NOT_COLLECTED, restock=restock),
+            CloseOrder("", not_collected=True, only_before_handover=True, no_restock=not restock),
+        ):
+            assert (Permission.PAYMENTS_WRITE in request.list_permissions()) is not restock
 
 
 def test_only_the_seller_cancels_without_restocking(shop: OrderEnvironment, orders: list[str]) -> None:

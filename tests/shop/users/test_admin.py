@@ -402,8 +402,9 @@ async def test_cashier_pays_out_for_empties_and_a_packer_only_takes_them_back(no
         assert (await cem.post_form(path, sku="beer", quantity=quantity)).status == 400
     assert "To be refunded" in (await pat.post_form(path, sku="beer", quantity="2")).text
     assert 'name="refund_by"' in (await cem.get(path)).text
-    # The refund that is still due for the first two is not hers to pay.
-    assert "Pay out €6.20" in (await cem.post_form(path, sku="beer", quantity="2", refund_by="cash")).text
+    # The refund for the first two stays due.
+    receipt = await cem.post_form(path, sku="beer", quantity="2", refund_by="cash")
+    assert re.search(r"Pay out (<[^>]+>)*€6\.20", receipt.text)
     assert (await cem.post_form(path, sku="beer", quantity="1", refund_by="cash")).status == 400
 
 

@@ -150,6 +150,8 @@ class BulkStep(StrEnum):
     MOVE = "move"
     CANCEL = "cancel"
     """Orders that are not accepted yet are rejected instead."""
+    NOT_COLLECTED = "not-collected"
+    """End unpaid pickups whose goods are still in the shop."""
     RECEIVE_RETURN = "receive-return"
     CREDIT = "credit"
     REFUND = "refund"
@@ -159,6 +161,7 @@ STEPS_TO_CONFIRM = frozenset(BulkStep) - {BulkStep.ACCEPT, BulkStep.SHIP, BulkSt
 """The steps before which the admin shows the orders again."""
 STEPS_WITH_MONEY = frozenset({BulkStep.DELIVER_PAID, BulkStep.CONFIRM_PAYMENT, BulkStep.REFUND})
 STEPS_WITH_TEXT = frozenset({BulkStep.COMMENT, BulkStep.MOVE, BulkStep.CANCEL, BulkStep.REMIND})
+STEPS_WITH_RESTOCK = frozenset({BulkStep.CANCEL, BulkStep.NOT_COLLECTED})
 _STEP_PERMISSIONS = {
     BulkStep.NEXT: [Permission.ORDERS_WRITE, Permission.SHIPMENTS_WRITE],
     BulkStep.SHIP: [Permission.SHIPMENTS_WRITE],
@@ -224,6 +227,8 @@ class UpdateOrders(RpcRequest[BulkResult], OrderQuery, tag="order.bulk", kw_only
 
     def list_permissions(self) -> list[Permission]:
         """Return what the same step needs on a single order, and what closing a day needs."""
+        if self.action == BulkStep.NOT_COLLECTED and not self.restock:
+            return [self.permission, Permission.PAYMENTS_WRITE]  # No stock count could show a hidden cash sale.
         permissions = _STEP_PERMISSIONS.get(self.action, [self.permission])
         return [*permissions, Permission.SETTINGS_WRITE] if self.closes_old_day else permissions
 

@@ -28,6 +28,8 @@ from coopnode.shop.orders import (
     operations,
     seller_automation,
     sending,
+    staff_orders,
+    uncollected,
 )
 from coopnode.shop.orders.amendments import removals
 from coopnode.shop.orders.amendments.operations import offer_substitute
@@ -35,6 +37,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
 from coopnode.shop.orders.batches.lists import is_total_final, list_open_shipments
 from coopnode.shop.orders.batches.rpc_schemas import BulkStep
+from coopnode.shop.orders.rpc_schemas import CloseOrder
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.joint import find_joint_payment
 from coopnode.shop.shipping.order_days import get_delivery_day
@@ -269,6 +272,19 @@ def _cancel(sale: BulkSale) -> None:
         sale.send(OrderEventKind.REJECT, reason=sale.text)
 
 
+def _close_uncollected(sale: BulkSale) -> None:
+    _require_acceptance(sale.order)
+    if not _is_pickup(sale.order) or not uncollected.has_goods_in_shop(sale.order):
+        raise InvalidInputError("This step does not apply to it. Status: {label}.", label=_get_label(sale.order))
+    today = i18n.to_date(sale.context.env.now_ms(), sale.context.config.zone)
+    if get_delivery_day(sale.order)[0] > today.isoformat():
+        raise InvalidInputError("Its pickup day has not come yet.")
+    request = CloseOrder(
+        sale.thread_id.hex(), not_collected=True, only_before_handover=True, no_restock=not sale.restock
+    )
+    staff_orders.close_order(sale.tx, sale.context, request)
+
+
 def _invoice(sale: BulkSale) -> None:
     _require_acceptance(sale.order)
     if payment_status.is_invoiced_monthly(sale.order):
@@ -316,6 +332,7 @@ STEPS: dict[BulkStep, Callable[[BulkSale], None]] = {
     BulkStep.COMMENT: lambda sale: sale.send(OrderEventKind.COMMENT, text=sale.text),
     BulkStep.MOVE: _move,
     BulkStep.CANCEL: _cancel,
+    BulkStep.NOT_COLLECTED: _close_uncollected,
     BulkStep.RECEIVE_RETURN: lambda sale: sale.send(OrderEventKind.RECEIVE_RETURN),
     BulkStep.CREDIT: _credit,
     BulkStep.REFUND: _refund,

@@ -217,7 +217,7 @@ def _print_export(path: Path, count: int) -> None:
 @click.argument("orders", nargs=-1)
 @click.option("--to", "new_date", default="", metavar="YYYY-MM-DD", help="For move: the new day.")
 @click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="For payments and refunds: the method.")
-@click.option("--no-restock", is_flag=True, help="For cancel: do not put the goods back on sale.")
+@click.option("--no-restock", is_flag=True, help="For cancel and not-collected: do not put the goods back on sale.")
 @click.option(
     "--close-old-day/--keep-old-day",
     default=None,
@@ -248,8 +248,8 @@ def update_orders(
         raise click.UsageError("The step move needs --to, and no other takes it.")
     if close_old_day and not new_date:
         raise click.UsageError("Only the step move takes --close-old-day.")
-    if no_restock and step != schemas.BulkStep.CANCEL:
-        raise click.UsageError("Only the step cancel takes --no-restock.")
+    if no_restock and step not in schemas.STEPS_WITH_RESTOCK:
+        raise click.UsageError("Only the steps cancel and not-collected take --no-restock.")
     if paid_by and step not in schemas.STEPS_WITH_MONEY:
         raise click.UsageError("Only the steps confirm-payment, deliver-paid and refund take --paid-by.")
     if text and step not in schemas.STEPS_WITH_TEXT:
