@@ -121,7 +121,7 @@ def _load_issuer(tx: Transaction, context: NodeContext, key: BillKey) -> tuple[D
     if key.charge == FEE:
         journal = reports.load_journal(tx, context)
         seller = parties.parse_party(journal.issuer, member=context.require_coop().coop_id.hex()[:40])
-        account = signed_accounts.read_treasury_account(journal.bank_account)
+        account = signed_accounts.read_treasury_account(reports.load_payment_account(tx, context))
         holder = account.get("name", "")
         numbers = AccountNumbers.of(account)
     else:

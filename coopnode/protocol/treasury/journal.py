@@ -257,6 +257,7 @@ class TreasuryJournal(Struct, frozen=True):
     """The author and key of every record, by its ID."""
     countries: tuple[tuple[int, str], ...] = ()
     """The time and country of each record of the co-op's legal details, oldest first."""
+    bank_account_author_id: bytes = b""
 
     def get_country(self, at_ms: int) -> str:
         """Return the co-op's country as it was recorded at a time, or ""."""
@@ -337,7 +338,18 @@ def build_journal(
     closings = tuple(_iter_closings((row[1], row[2], row[4]) for row in dated if row[4]["kind"] == CLOSING))
     keys = {row[3]: (row[1], row[2]) for row in dated}
     countries = tuple((row[0], row[4]["country"]) for row in dated if row[4]["kind"] == ISSUER)
-    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices, accruals, closings, keys, countries)
+    authors = {row[4]["kind"]: row[1] for row in dated}
+    return TreasuryJournal(
+        entries,
+        latest.get(BANK_ACCOUNT),
+        issuer,
+        invoices,
+        accruals,
+        closings,
+        keys,
+        countries,
+        authors.get(BANK_ACCOUNT, b""),
+    )
 
 
 def _iter_closings(rows: Iterable[tuple[bytes, bytes, Mapping[str, Any]]]) -> Iterator[JournalClosing]:

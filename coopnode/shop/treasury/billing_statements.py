@@ -128,7 +128,7 @@ def build_statement_report(
         if any(item[1] for item in items[currency]):
             empty = StatementRun({(member_id, currency): MemberStatement()}, (), ())
             (shown[currency],) = _build_statement_views(empty, fund_statements(empty, {}), catalog)
-    account = signed_accounts.read_treasury_account(reports.load_journal(tx, context).bank_account)
+    account = signed_accounts.read_treasury_account(reports.load_payment_account(tx, context))
     month_or_year = period.last if period.first == period.last else period.last // 100
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:

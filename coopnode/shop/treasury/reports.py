@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
+from typing import Any
 
 from msgspec import Struct
 
@@ -46,6 +47,24 @@ def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJourn
     office = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
     rows = [(member, key, value) for member in terms for _, key, value in office.get_valid_records(member).values()]
     return journal.build_journal(rows, terms)
+
+
+def load_payment_account(tx: Transaction, context: NodeContext) -> Mapping[str, Any] | None:
+    """Return the record of the account that members are asked to pay into, if there is one.
+
+    An account outlasts its author's term, but not their suspension, recall or membership: nobody else vouches for it.
+    """
+    coop = context.require_coop()
+    loaded = load_journal(tx, context)
+    author_id = loaded.bank_account_author_id
+    if loaded.bank_account is None or not coop.state.can_sell(author_id):
+        return None
+    recall = {"kind": "recall", "office": TREASURER_OFFICE, "member": author_id}
+    is_recalled = any(
+        proposal.effect == recall and outcome.time_ms >= loaded.bank_account["at_ms"]
+        for proposal, outcome in offices.list_passed_proposals(tx, coop)
+    )
+    return None if is_recalled else loaded.bank_account
 
 
 def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPeriod, *, has_traded: bool) -> bool:
@@ -188,8 +207,8 @@ def get_treasurer_terms(tx: Transaction, coop: LocalCoopView) -> dict[bytes, lis
 
 
 def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None) -> bool:
-    """Return whether this member is an elected treasurer at a given time, by default now."""
-    if context.coop is None:
+    """Return whether this member is an elected treasurer at a given time, by default now, and is not suspended."""
+    if context.coop is None or not context.coop.state.can_sell(context.member_id):
         return False
     at_ms = context.env.now_ms() if at_ms is None else at_ms
     return offices.is_office_holder(get_treasurer_terms(tx, context.coop), context.member_id, at_ms)
