@@ -33,14 +33,20 @@ def propose_hold(
 ) -> None:
     """As a steward, take MEMBER's listing SKU, or all their listings, off every site.
 
-    This opens a vote. The hold lapses unless the vote confirms it.
+    This opens a vote. The hold lapses unless the vote confirms it. Under rules version 2, a hold on all listings
+    waits for a seconder.
     """
     window_ms = None if closes is None else parse_duration(closes)
     proposal = state.execute(
         rpc_schemas.ProposeHold(member, reason, parse_duration(duration), sku, not after_vote, window_ms)
     )
     output.exit_if_json(proposal)
-    output.print_line("Hold proposed." if after_vote else "Hold placed. It applies as soon as the co-op records it.")
+    if after_vote:
+        output.print_line("Hold proposed.")
+    elif proposal.required_seconders:
+        output.print_line("Hold proposed. It applies as soon as it is seconded.")
+    else:
+        output.print_line("Hold placed. It applies as soon as the co-op records it.")
     output.print_line(f"Follow the vote with `coopnode vote show {proposal.id[:SHORT_ID_LENGTH]}`.")
 
 

@@ -104,9 +104,10 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
         state.verify(second)
+    is_urgent = is_interim and ("sku" in proposal["effect"] or "rules" not in poll)
     needed = (
         0
-        if is_appeal or is_interim or is_own_key or proposal["effect"]["kind"] == "grant_vote"
+        if is_appeal or is_urgent or is_own_key or proposal["effect"]["kind"] == "grant_vote"
         else min(
             state.get_number("seconders"), len(state.active()) // 2 if "rules" in poll else len(state.active()) - 1
         )

@@ -39,6 +39,12 @@ def build_placement_vectors() -> list[Vector]:
     seconded = IN_OFFICE.with_policy(seconders=2)
     listing = make_opening(sku="A", fingerprints=[bytes(8)])
     add("hold on a member", "applies at once, without seconds", "ok", make_opening(), fixture=seconded)
+    current = IN_OFFICE.with_policy(rules_version=2, seconders=1)
+    second = COOP.sign_statement("second", "cleo", {"proposal": parse_statement(make_proposal(HOLD)).statement_id})
+    supported = make_opening() | {"seconds": [second]}
+    add("hold on a member, version 2", "needs seconds", "bad_action", make_opening(), fixture=current)
+    add("seconded hold on a member, version 2", "applies before the vote", "ok", supported, fixture=current)
+    add("hold on a listing, version 2", "applies at once, without seconds", "ok", listing, fixture=current)
     add("hold on a listing", "with a fingerprint", "ok", listing)
     add("hold with dates", "the vote is not put off", "ok", make_opening(opens_ms=AT_MS + 50 * DAY_MS))
     add("hold by another member", "not a steward", "not_entitled", make_opening("cleo"))

@@ -109,11 +109,14 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
     """Return how many members must second a proposal.
 
-    Appeals, objections to a newcomer, interim holds and own key requests need none.
+    Appeals, objections to a newcomer and own key requests need none. Nor do interim holds, unless they would let one
+    member close another's whole shop, which version 1 allows.
     """
     if polls.is_own_key_request(proposal, state.rules_version):
         return 0
-    if proposal.effect["kind"] in ("appeal", "grant_vote") or holds.is_interim(proposal.effect):
+    if proposal.effect["kind"] in ("appeal", "grant_vote"):
+        return 0
+    if holds.is_interim(proposal.effect) and ("sku" in proposal.effect or state.rules_version < 2):
         return 0
     # With the proposer, half are a majority. Asking for more gives a veto to the subject, or to whoever is away.
     limit = len(state.active) // 2 if state.rules_version >= 2 else len(state.active) - 1
