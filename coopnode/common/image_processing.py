@@ -26,6 +26,7 @@ MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 17_000_000, "GIF": 
 MAX_HEIC_PIXELS = 50_000_000
 MAX_JPEG_SCANS = 40
 """Limit on the scans of a progressive JPEG. A thousand take minutes to decode; encoders write about ten."""
+_JPEG_START = b"\xff\xd8"
 _JPEG_SCAN_MARKER = b"\xff\xda"
 """Start-of-scan marker; never occurs within scan data."""
 _WEBP_QUALITY = 80
@@ -35,15 +36,17 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     """Return the image as WebP, at most `max_side_px` on its longer side. Raises InvalidInputError."""
     from PIL import Image, ImageOps  # slow to import
 
+    if data.startswith(_JPEG_START):
+        data = _drop_excess_scans(data)
     try:
         with Image.open(BytesIO(data), formats=tuple(MAX_PIXELS)) as image:
             image_format = "JPEG" if image.format == "MPO" else image.format  # phones append a second image to a JPEG
             if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):
                 raise InvalidInputError("This image is too large. Resize it first.")
-            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:
-                raise ValueError("too many JPEG scans")
-            image.thumbnail((max_side_px, max_side_px))  # decodes a JPEG at reduced size
-            rgba = ImageOps.exif_transpose(image).convert("RGBA")
+            # Pillow would clip 16-bit gray to white instead of scaling it.
+            source = image.point(lambda value: value / 257).convert("L") if image.mode.startswith("I") else image
+            source.thumbnail((max_side_px, max_side_px))  # decodes a JPEG at reduced size
+            rgba = ImageOps.exif_transpose(source).convert("RGBA")
             flattened = Image.new("RGB", rgba.size, "white")  # otherwise black text is invisible on a dark page
             flattened.paste(rgba, mask=rgba)
         output = BytesIO()
@@ -53,6 +56,15 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     except Exception as error:  # malformed files make Pillow raise many exception types
         raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP, GIF or HEIC file.") from error
     return output.getvalue()
+
+
+def _drop_excess_scans(jpeg: bytes) -> bytes:
+    """Cut a JPEG off after `MAX_JPEG_SCANS` scan markers, so that one with more scans fails to decode.
+
+    Counting them is not enough: phones append a video to a photo, and its bytes contain the marker by chance.
+    """
+    parts = jpeg.split(_JPEG_SCAN_MARKER, MAX_JPEG_SCANS + 1)
+    return _JPEG_SCAN_MARKER.join(parts[: MAX_JPEG_SCANS + 1])
 
 
 def convert_heic(data: bytes) -> bytes:

@@ -58,6 +58,20 @@ def test_jpeg_with_too_many_scans_is_rejected() -> None:
         resize_image(data[:offset] + data[offset:-2] * 200 + data[-2:], 100)
 
 
+@pytest.mark.parametrize("is_progressive", [False, True])
+def test_motion_photo_is_read_without_its_video(is_progressive: bool) -> None:
+    photo = make_image(kind="JPEG", progressive=is_progressive)
+    video = b"\0\0\0\x18ftypmp42" + random.Random(1).randbytes(3_500_000)
+    assert resize_image(photo + video, 100) == resize_image(photo, 100)
+
+
+def test_16_bit_gray_keeps_its_brightness() -> None:
+    png = BytesIO()
+    Image.new("I;16", (800, 400), 0x4040).save(png, "PNG")
+    with Image.open(BytesIO(resize_image(png.getvalue(), 100))) as image:
+        assert image.convert("L").getpixel((50, 25)) == pytest.approx(0x40, abs=2)
+
+
 def test_fuzzed_image_is_decoded_or_cleanly_rejected() -> None:
     rng = random.Random(11)
     outcomes = set()

@@ -291,8 +291,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "common/test_image_processing.py::test_decompression_bomb_is_rejected",
         ),
         (
-            '            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:',
-            "            if False:",
+            "    if data.startswith(_JPEG_START):",
+            "    if False:",
             "common/test_image_processing.py::test_jpeg_with_too_many_scans_is_rejected",
         ),
         (
