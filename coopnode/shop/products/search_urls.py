@@ -43,9 +43,9 @@ SEARCH_PARAMS = (
 """Supported parameters, in the order they appear in URLs."""
 ANY = ""
 WITHIN_KM = (2, 5, 10, 25, 50, 100)
+"""Search radius options."""
 US_WITHIN_KM = (2, 8, 16, 40, 80, 161)
 """About 1, 5, 10, 25, 50 and 100 miles."""
-"""Search radius options."""
 
 _MAX_ATTRIBUTES = 20
 _quote = lru_cache(maxsize=2_048)(quote_plus)
