@@ -59,6 +59,15 @@ class InvalidInputError(NodeError):
         super().__init__(message, status=400, code=code, **values)
 
 
+class NameInUseError(InvalidInputError):
+    """A new entry would replace the one called *name*."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(
+            Message("This name is already used by '{name}'. Open that to change it, or choose another name.", name=name)
+        )
+
+
 def truncate_input(value: object) -> str:
     """Collapse user input to one short line for use in a message."""
     line = " ".join(str(value).split())

@@ -21,6 +21,11 @@ def escape_csv_formula(text: str) -> str:
     return f"'{text}" if CSV_FORMULA.match(text) else text
 
 
+def fold_name(name: str) -> str:
+    """Return a name without differences in case and spacing, for comparison."""
+    return " ".join(name.casefold().split())
+
+
 def slugify(*parts: str) -> str:
     """Derive a deterministic SKU from names, such as "t-shirt-blue". Long SKUs end in a hash."""
     slug = re.sub(r"[\W_]+", "-", "-".join(parts).casefold()).strip("-")

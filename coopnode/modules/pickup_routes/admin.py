@@ -9,11 +9,13 @@ from aiohttp import web
 from coopnode.common import money
 from coopnode.common.errors import parsing_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
+from coopnode.modules.pickup_routes.operations import derive_route_key
 from coopnode.shop.shipping.admin import parse_terms
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import format_form
+from coopnode.shop.site.admin.forms import format_form, require_free_name
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import REMOVED, SAVED
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/pickup-routes"
 
@@ -29,6 +31,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             form = {"currency": admin.node.context.config.currency} if edited is None else _to_form_values(edited)
         return {"routes": routes, "form": form}
 
+    async def save(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create a pickup route, or replace the one that is being edited."""
+        saved = (await admin.execute(request, schemas.ListPickupRoutes())).pickup_routes
+        require_free_name(form, (route.name for route in saved), derive_route_key)
+        await admin.execute(request, _parse_form(form))
+        return see_other(PATH, done=SAVED)
+
     async def show_deliveries(request: web.Request) -> web.StreamResponse:
         """List the open consolidated deliveries with their stops."""
         orders = (await admin.execute(request, schemas.ListRouteDeliveries())).orders
@@ -38,12 +47,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, PATH, "admin/pickup_routes.html", load, inputs=schemas.SetPickupRoute)
     yield page.route(schemas.ListPickupRoutes)
     yield page.button("/remove", schemas.RemovePickupRoute, REMOVED)
-    yield page.action("", schemas.SetPickupRoute, SAVED, _parse_form)
+    yield page.form("", save, schemas.SetPickupRoute)
 
 
 def _to_form_values(route: schemas.PickupRouteTermsView) -> Form:
     days = dict(zip(("min_days", "max_days"), map(str, route.days or ()), strict=False))
-    return {**format_form(schemas.SetPickupRoute, route), **days, "countries": " ".join(route.countries)}
+    return {
+        **format_form(schemas.SetPickupRoute, route),
+        **days,
+        "countries": " ".join(route.countries),
+        "saved_name": route.name,
+    }
 
 
 def _parse_form(form: Form) -> schemas.SetPickupRoute:

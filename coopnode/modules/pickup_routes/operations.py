@@ -36,13 +36,13 @@ def set_pickup_route(tx: Transaction, context: NodeContext, request: schemas.Set
     if "place" not in SellerTerms(tx, context, context.member_id).get_profile():
         raise InvalidInputError("Set the location in your profile first. Pickup routes start there.")
     record = omit_empty({**asdict(request), "kind": PICKUP_ROUTE_KIND, "name": name})
-    own_records.publish_records(tx, context, [(POLICY, _make_key(name), record)])
+    own_records.publish_records(tx, context, [(POLICY, derive_route_key(name), record)])
     return PublishResult(get_publication_status(tx, context))
 
 
 def remove_pickup_route(tx: Transaction, context: NodeContext, request: schemas.RemovePickupRoute) -> PublishResult:
     """Stop offering a pickup route."""
-    key = _make_key(request.name)
+    key = derive_route_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("There is no pickup route named '{name}'.", name=truncate_input(request.name))
     own_records.publish_records(tx, context, [(POLICY, key, None)])
@@ -78,7 +78,8 @@ def list_route_deliveries(
     )
 
 
-def _make_key(name: str) -> bytes:
+def derive_route_key(name: str) -> bytes:
+    """Return the record key for a pickup route's name."""
     return _KEY_PREFIX + "-".join(name.casefold().split()).encode()[: MAX_KEY_BYTES - len(_KEY_PREFIX)]
 
 

@@ -11,8 +11,9 @@ from aiohttp import web
 from msgspec.structs import asdict
 
 from coopnode.common import regions
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NameInUseError, NotFoundError
 from coopnode.common.schemas import Json
+from coopnode.common.text import slugify
 from coopnode.modules.storefronts import rpc_schemas, views
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.rpc import parse_member_id
@@ -20,7 +21,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.products.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.forms import parse_form, require_free_name
 from coopnode.shop.site.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.shop.site.flash import REMOVED, SAVED, flash
 from coopnode.shop.site.redirects import see_other
@@ -57,6 +58,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             color=form.get("color") if "use_color" in form or "color" not in form else "",
             logo=b"" if "remove_logo" in form else None,
         )
+        if not update.storefront:
+            for storefront in (await admin.execute(request, rpc_schemas.ListStorefronts())).storefronts:
+                if storefront.key == slugify(update.name):
+                    raise NameInUseError(storefront.name)
         saved = await admin.execute(request, update)
         return see_other(f"{PATH}/{saved.key}" if update.storefront else f"/shop/{saved.key}")
 
@@ -103,6 +108,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             member, _unused, sku = form["remove_item"].partition(":")
             await admin.execute(request, rpc_schemas.RemoveSectionItem(key, section, member, sku))
         else:
+            if not section:
+                sections = await node.read(views.load_sections, node.context, node.context.member_id, key)
+                require_free_name(form, (other.record["name"] for other in sections))
             await admin.execute(request, _parse_section_form(key, form))
         return see_other(f"{PATH}/{key}", done=REMOVED if {"remove", "remove_item"} & form.keys() else SAVED)
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.text import slugify
+from coopnode.common.text import fold_name, slugify
 from coopnode.modules.storefronts import operations, views
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.section_text import list_inline_products
@@ -43,9 +43,10 @@ def set_section(tx: Transaction, context: NodeContext, request: schemas.SetSecti
         raise InvalidInputError("Specify a product by member and SKU.")
     if not slugify(request.name):
         raise InvalidInputError("The section name must contain letters or digits.")
-    existing = _find_section(tx, context, request.storefront, request.section or request.name)
-    if request.section and existing is None:
-        raise NotFoundError("This storefront has no such section.")
+    sections = views.load_sections(tx, context, context.member_id, request.storefront)
+    existing = _find_by_name(sections, request.name)
+    if request.section:
+        existing = require_section(tx, context, request.storefront, request.section)
     record = {} if existing is None else dict(existing.record)
     updates = {
         "name": " ".join(request.name.split()),
@@ -68,7 +69,7 @@ def set_section(tx: Transaction, context: NodeContext, request: schemas.SetSecti
         record |= {"related_listing": [seller, sku], "relation": request.relation or "accessory"}
     elif related is not None:
         record |= {"related_listing": None, "relation": None}
-    key = _make_key(request.storefront, request.name) if existing is None else existing.key
+    key = _make_free_key(request.storefront, request.name, sections) if existing is None else existing.key
     return _save_section(tx, context, request.storefront, key, record)
 
 
@@ -126,9 +127,10 @@ def remove_section_item(tx: Transaction, context: NodeContext, request: schemas.
 
 def require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:
     """Return a section of this member's storefront, given its key or name. Raises NotFoundError."""
-    """Return a storefront section by name or key. Raises NotFoundError."""
     operations.require_own_storefront(tx, context, storefront_key)
-    existing = _find_section(tx, context, storefront_key, section)
+    sections = views.load_sections(tx, context, context.member_id, storefront_key)
+    by_key = {candidate.key: candidate for candidate in sections}
+    existing = by_key.get(section) or _find_by_name(sections, section) or by_key.get(fold_name(section))
     if existing is None:
         raise NotFoundError("This storefront has no such section.")
     return existing
@@ -145,12 +147,8 @@ def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: 
     return listing
 
 
-def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection | None:
-    sections = views.load_sections(tx, context, context.member_id, storefront_key)
-    needle = " ".join(section.split()).casefold()
-    return next(
-        (candidate for candidate in sections if needle in (candidate.key, candidate.record["name"].casefold())), None
-    )
+def _find_by_name(sections: list[StorefrontSection], name: str) -> StorefrontSection | None:
+    return next((section for section in sections if fold_name(section.record["name"]) == fold_name(name)), None)
 
 
 def _save_section(
@@ -159,6 +157,17 @@ def _save_section(
     key = f"{storefront_key}/{section_key}".encode()
     own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
     return schemas.SavedKey(get_publication_status(tx, context), section_key)
+
+
+def _make_free_key(storefront_key: str, name: str, sections: list[StorefrontSection]) -> str:
+    """Return the key for a new section. A renamed section keeps its key, so that of the name may be in use."""
+    used_keys = {section.key for section in sections}
+    key = _make_key(storefront_key, name)
+    number = 1
+    while key in used_keys:
+        number += 1
+        key = _make_key(storefront_key, f"{name} {number}")
+    return key
 
 
 def _make_key(storefront_key: str, name: str) -> str:

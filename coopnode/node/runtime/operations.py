@@ -8,9 +8,9 @@ import msgspec
 
 from coopnode.common import regions
 from coopnode.common.branding import parse_color
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NameInUseError, NodeError, NotFoundError
 from coopnode.common.i18n import Message, _
-from coopnode.common.text import slugify
+from coopnode.common.text import fold_name, slugify
 from coopnode.node.catalog import publication_status
 from coopnode.node.catalog.queries import CatalogReader, format_profile
 from coopnode.node.catalog.rpc_schemas import PublishResult
@@ -167,7 +167,12 @@ def set_shop_page(tx: Transaction, context: NodeContext, request: rpc_schemas.Se
     key = slugify(request.page or request.name).encode()
     if not key:
         raise InvalidInputError("Enter a title with letters or digits.")
-    if len({key, *own_records.get_own_records(tx, context, PAGE)}) > MAX_SHOP_PAGES:
+    saved = own_records.get_own_records(tx, context, PAGE)
+    if not request.page and key in saved:  # A renamed page keeps its key.
+        saved_name = decode_record(PAGE, key, saved[key])["name"]
+        if fold_name(saved_name) != fold_name(request.name):
+            raise NameInUseError(saved_name)
+    if len({key, *saved}) > MAX_SHOP_PAGES:
         raise InvalidInputError("A shop can have {limit} pages. Remove one first.", limit=MAX_SHOP_PAGES)
     record = {"name": request.name.strip(), "text": request.text.strip().replace("\r\n", "\n")}
     own_records.publish_records(tx, context, [(PAGE, key, record)])

@@ -12,9 +12,10 @@ from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
 from coopnode.shop.discounts import rpc_schemas
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.forms import parse_form, require_free_name
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import REMOVED, flash
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/discounts"
 _DISCOUNT_SAVED = flash("discount_saved", "Saved. The discount is visible to members only.")
@@ -38,6 +39,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         selected = (to_code_form(view) for view in codes if view.code == request.query.get("code"))
         return {"codes": codes, "form": form or next(selected, {})}
 
+    async def save(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create a discount, or replace the one that is being edited."""
+        saved = (await admin.execute(request, rpc_schemas.ListDiscounts())).discounts
+        require_free_name(form, (discount.name for discount in saved))
+        await admin.execute(request, _parse_form(form))
+        return see_other(PATH, done=_DISCOUNT_SAVED)
+
     code_page = AdminPage(
         admin, f"{PATH}/codes", "admin/discount_codes.html", load_codes, inputs=rpc_schemas.SetDiscountCode
     )
@@ -46,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield code_page.button("/remove", rpc_schemas.RemoveDiscountCode, REMOVED)
     page = AdminPage(admin, PATH, "admin/discounts.html", load, inputs=rpc_schemas.SetDiscount)
     yield page.route(rpc_schemas.ListDiscounts)
-    yield page.action("", rpc_schemas.SetDiscount, _DISCOUNT_SAVED, _parse_form)
+    yield page.form("", save, rpc_schemas.SetDiscount)
     yield page.button("/remove", rpc_schemas.RemoveDiscount, REMOVED)
 
 
@@ -62,6 +70,7 @@ def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) ->
     price = discount.unit_price
     return {
         "name": discount.name,
+        "saved_name": discount.name,
         "audience": f"{CRITERION}:{discount.criterion}" if discount.audience == CRITERION else discount.audience,
         "percent": "" if discount.discount_bp is None else f"{discount.discount_bp / 100:g}",
         "price": "" if price is None else format_amount(price.minor, price.currency),

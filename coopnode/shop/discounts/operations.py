@@ -14,6 +14,7 @@ from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.inputs import format_last_day, format_period, parse_last_day_ms, parse_percentage, parse_period_ms
 from coopnode.common.money import parse_price_input
+from coopnode.common.text import fold_name
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.rpc_schemas import PublishResult
@@ -143,7 +144,7 @@ def _load_own_discounts(tx: Transaction, context: NodeContext) -> dict[bytes, Di
 
 
 def _make_key(name: str) -> bytes:
-    key = " ".join(name.casefold().split()).encode()
+    key = fold_name(name).encode()
     if not key:
         raise InvalidInputError("Enter a name for the discount. Buyers see it next to the price.")
     if len(key) > MAX_KEY_BYTES:

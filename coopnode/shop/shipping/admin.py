@@ -21,7 +21,7 @@ from coopnode.shop.products.locations import has_geographic_data
 from coopnode.shop.shipping import rpc_schemas
 from coopnode.shop.shipping.rpc_schemas import DeliveryDaysView, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import format_form, parse_form
+from coopnode.shop.site.admin.forms import format_form, parse_form, require_free_name
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.admin.profile import parse_place, update_profile
 from coopnode.shop.site.flash import REMOVED, SAVED
@@ -44,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         methods = listed.shipping_methods
         profile = await admin.execute(request, GetProfile())
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
-        blank = {"currency": admin.node.context.config.currency, "is_new": "1"}
+        blank = {"currency": admin.node.context.config.currency}
         if not (await admin.execute(request, GetShopDefaults())).tax_included:
             blank["is_net"] = "1"
         country = await admin.node.read(get_shop_country, admin.node.context)
@@ -65,12 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create or replace a shipping method."""
         method = _parse_form(form)
         saved = (await admin.execute(request, rpc_schemas.ListShippingMethods())).shipping_methods
-        if form.get("is_new") and any(
-            derive_shipping_key(other.name) == derive_shipping_key(method.name) for other in saved
-        ):
-            raise InvalidInputError(
-                "You have a method of this name. Open it to change it, or choose another name."
-            ).for_field("name")
+        require_free_name(form, (other.name for other in saved), derive_shipping_key)
         if place := parse_place(form):
             await update_profile(admin, request, place=place)
         await admin.execute(request, method)
@@ -98,6 +93,7 @@ def _to_form_values(method: rpc_schemas.ShippingTermsView, country: str) -> Form
 
     return {
         **format_form(rpc_schemas.SetShippingMethod, method),
+        "saved_name": method.name,
         **({} if method.minimum_minor else {"minimum": ""}),
         **dict(zip(("min_days", "max_days"), map(str, method.days or ()), strict=False)),
         "countries": " ".join(method.countries),

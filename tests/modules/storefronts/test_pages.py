@@ -365,6 +365,23 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     assert "/theme/" not in (await mill.get("/shop/mill-lane")).text
 
 
+async def test_adding_never_replaces_a_storefront_or_section(mill: RunningNode, member: AdminSession) -> None:
+    path = "/admin/storefronts/lane"
+    item = {"member": (await member_ids(mill))[CORNER], "sku": "tin", "target": "lane/spring", "note": "So good"}
+    await member.post_form("/admin/storefront", name="Lane", text="Our street.")
+    assert "used by 'Lane'" in parse_page(await member.post_form("/admin/storefront", name="Lane!", text=""), 400).text
+    await member.post_form(path, name="Spring")
+    await member.post_form("/admin/storefronts/items", **item)
+    await member.post_form(path, section="spring", name="Summer", text="Picked by hand")
+    assert "used by 'Summer'" in parse_page(await member.post_form(path, name="summer"), 400).text
+    for name in ("Spring", "Spring!"):
+        assert (await member.post_form(path, name=name)).status == 303
+    keys = parse_page(await member.get(path)).attribute_values("input", "value")
+    assert {"spring", "spring-2", "spring-3"} <= set(keys)
+    shown = parse_page(await mill.get("/shop/lane")).text
+    assert all(text in shown for text in ("Our street.", "Summer", "Picked by hand", "So good"))
+
+
 async def test_curator_sees_hidden_items(coop: LocalCoop) -> None:
     mill, _, corner = coop.shops
     mill.run_operation(rpc(RevokeLicense), name="all members")

@@ -162,7 +162,10 @@ async def test_discount_form_creates_and_removes_a_discount(member: AdminSession
         attributes for _, attributes in page.tags if attributes.get("id") == "until"
     ).items()
     assert DISCOUNT_NAME in page.text, "other members' discounts are listed too"
-    invalid = await member.post_form("/admin/discounts", name="For Anna", percent="200")
+    second = await member.post_form("/admin/discounts", name="for  anna", percent="30")
+    assert "already used by 'For Anna'" in parse_page(second, 400).text
+    assert 'name="saved_name" value="For Anna"' in (await member.get("/admin/discounts?name=For+Anna")).text
+    invalid = await member.post_form("/admin/discounts", name="For Anna", saved_name="For Anna", percent="200")
     assert (invalid.status, "use 0 to 100" in invalid.text) == (400, True)
     assert (await member.post_form("/admin/discounts/remove", name="For Anna")).status == 303
     assert "For Anna" not in parse_page(await member.get("/admin/discounts")).text

@@ -182,6 +182,8 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
     assert {"4.50", "40.00", "7.5"} <= set(
         parse_page(await member.get("/admin/shipping?name=Cargo+bike")).attribute_values("input", "value")
     )
+    for saved_name, status in (("", 400), ("Another method", 400), ("Cargo bike", 303)):
+        assert (await member.post_form("/admin/shipping", **shipping_method, saved_name=saved_name)).status == status
 
     hours = {"name": "Anna's Tools", "opening_hours": "Mon-Fri 8-18, Sa 8-12"}
     assert (await member.post_form("/admin/profile", **hours)).status == 303

@@ -106,6 +106,11 @@ async def test_pages_and_descriptions_share_one_safe_format(coop: LocalCoop) -> 
             assert "javascript:x" not in page.attribute_values("a", "href")
             assert page.attribute_values("meta", "content").count('Stone ground "><script>x</script>') == 2
         assert "C62" not in (await admin.get("/admin/stock/product?sku=rye")).text
+        for title in ("Our mill", "History"):  # the page keeps its address when it is renamed
+            assert (await admin.post_form("/admin/pages", page="our-mill", name=title, text=TEXT)).status == 303
+            refused = parse_page(await admin.post_form("/admin/pages", name="Our mill", text="Second"), 400)
+            assert f"already used by '{title}'" in refused.text
+        assert "8*20*3 cm" in parse_page(await node.get(page_path)).text
         await admin.post_form("/admin/pages/remove", page="our-mill")
         assert (await node.get(page_path)).status == 404
 

@@ -96,6 +96,9 @@ async def test_pickup_route_is_saved_edited_and_removed(admin: AdminSession) -> 
     assert {"Bike", "2.00", "0.50", "19", "80", "3"} <= set(
         parse_page(await admin.get(f"{path}?name=Bike")).attribute_values("input", "value")
     )
+    assert "already used by 'Bike'" in parse_page(await admin.post_form(path, **form | {"name": "bike"}), 400).text
+    assert 'name="saved_name" value="Bike"' in (await admin.get(f"{path}?name=Bike")).text
+    assert (await admin.post_form(path, **form, saved_name="Bike")).status == 303
     await admin.post_form(f"{path}/remove", name="Bike")
     assert "Bike" not in (await admin.get(path)).text
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from typing import Literal, TypeVar, get_args, get_origin
@@ -13,6 +13,7 @@ from msgspec import Struct, structs
 from coopnode.common import money, regions
 from coopnode.common.errors import (
     InvalidInputError,
+    NameInUseError,
     NodeError,
     ParseError,
     TranslatableError,
@@ -21,6 +22,7 @@ from coopnode.common.errors import (
 )
 from coopnode.common.i18n import Message, get_zone
 from coopnode.common.inputs import InputField, format_last_day, iter_input_fields, parse_last_day_ms, parse_percentage
+from coopnode.common.text import fold_name
 
 StructT = TypeVar("StructT", bound=Struct)
 
@@ -161,3 +163,16 @@ def _parse_integer(name: str, text: str) -> int:
         error = InvalidInputError("'{text}' is not valid. Enter it as a whole number.", text=truncate_input(text))
         raise error.for_field(name)
     return int(text)
+
+
+def require_free_name(
+    form: Mapping[str, str], names: Iterable[str], derive_key: Callable[[str], object] = fold_name
+) -> None:
+    """Raise NameInUseError if saving a form's `name` would replace another entry than its `saved_name`.
+
+    Operations create or replace by name, which suits scripts. Someone who fills in an empty form expects a new entry.
+    """
+    key = derive_key(form.get("name", ""))
+    for name in names:
+        if derive_key(name) == key and name != form.get("saved_name"):
+            raise NameInUseError(name).for_field("name")

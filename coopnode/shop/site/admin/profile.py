@@ -9,8 +9,9 @@ from itertools import groupby
 import msgspec
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NameInUseError
 from coopnode.common.schemas import Json
+from coopnode.common.text import fold_name
 from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.node.catalog.opening_hours import DAYS
@@ -22,10 +23,11 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import PAGE
 from coopnode.shop.products.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.colors import DEFAULT_ACCENT
 from coopnode.shop.site.flash import REMOVED, SAVED
-from coopnode.shop.site.identity import decode_pages
+from coopnode.shop.site.identity import ShopPage, decode_pages
 from coopnode.shop.site.redirects import see_other
 
 _DAY = f"({'|'.join(DAYS)})"
@@ -71,14 +73,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         digest = await uploader.store_form_file(request, field)
         return digest.hex() if digest else current
 
+    async def list_pages() -> list[ShopPage]:
+        records = await admin.node.read(own_records.get_own_records, admin.node.context, PAGE)
+        return decode_pages(admin.node.context.member_id, records.items())
+
     async def load_pages(_request: web.Request, _form: Form) -> PageValues:
         """Show the shop's own pages, including unpublished changes."""
-        records = await admin.node.read(own_records.get_own_records, admin.node.context, PAGE)
-        return {"pages": decode_pages(admin.node.context.member_id, records.items())}
+        return {"pages": await list_pages()}
+
+    async def save_page(request: web.Request, form: Form) -> web.StreamResponse:
+        """Add a page, or change the one given as `page`."""
+        if not form.get("page"):
+            for other in await list_pages():
+                if fold_name(other.name) == fold_name(form.get("name", "")):
+                    raise NameInUseError(other.name)
+        await admin.execute(request, parse_form(SetShopPage, form))
+        return see_other("/admin/pages", done=SAVED)
 
     pages = AdminPage(admin, "/admin/pages", "admin/shop_pages.html", load_pages)
     yield pages.route(GetProfile)
-    yield pages.action("", SetShopPage, SAVED)
+    yield pages.form("", save_page, SetShopPage)
     yield pages.button("/remove", RemoveShopPage, REMOVED)
     page = AdminPage(admin, "/admin/profile", "admin/profile.html", load)
     yield page.route(GetProfile)
