@@ -158,6 +158,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "price_list.list": {},
     "price_list.remove": {"name": "a", "line": 1},
     "price_list.set": {"name": "a", "customers": ["bert"]},
+    "price_list.upload": {"name": "a", "content": "sku,price\nflour,5", "customers": ["bert"]},
     "price_list.show": {"name": "a", "offset": 0, "code": ""},
     "discount_code.set": {"code": "a", "percent": "5", "minimum": "1", "first_day": "", "last_day": "", "max_uses": 1},
     "discount_code.list": {},

@@ -9,7 +9,9 @@ SKU = "rye-flour"
 PRODUCT_ID = "8127364519283746"
 ORDER_ID = "3f9a1c5e7b2d4f608a1c3e5b7d9f0246"
 AMENDMENT_ID = "7c1e9b3a5d2f48608e4a6c0b2d9f1357a1c3e5b7d9f02468ace13579bdf02468"
+IMAGE_HASH = "b41d8e2f6a0c47935d1f8b3e7a2c6094f5e1d7b3a9c0862e4f6a8c0d2b4e7193"
 ROOM_TOKEN = "token-from-the-link-of-a-room"  # noqa: S105
+_PRICE_LIST = "Bakeries"
 
 REQUIRED_PARAMETERS: Json = {
     "member": MEMBER,
@@ -39,6 +41,7 @@ PARAMETERS: dict[str, Json] = {
     "room": {"access_token": ROOM_TOKEN},
     "room_action": {"access_token": ROOM_TOKEN},
     "admin_list_products": {"q": "flour"},
+    "admin_price_list_check": {"name": _PRICE_LIST},
     "admin_list_orders": {"status": "open"},
     "admin_download_invoice": {"format": "ubl"},
 }
@@ -73,12 +76,14 @@ BODIES: dict[str, Json] = {
     "admin_put_product": {"title": "Rye flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700},
     "admin_update_product": {"price_minor": 270},
     "admin_add_image": {"sku": SKU, "content": _PIXEL_GIF},
+    "admin_set_images": {"sku": SKU, "images": [IMAGE_HASH]},
     "admin_set_stock": {"quantity": 80, "reason": "count"},
     "admin_change_stock": {"changes": [{"sku": SKU, "delta": -2, "reason": "sale"}]},
     "admin_import_products": {"content": "sku,title,price,currency\noats,Oat flakes,1.80,EUR\n"},
     "admin_stock_sale": {"sku": SKU, "price": "1.99"},
     "admin_stock_duplicate": {"sku": SKU, "new_sku": "spelt-flour", "title": "Spelt flour 1 kg"},
     "admin_discount_code_set": {"code": "SPRING", "percent": "10", "max_uses": 100},
+    "admin_price_list_upload": {"name": _PRICE_LIST, "content": f"sku,price\n{SKU},2.10\n"},
     # Orders
     "admin_create_order": {"items": [_ITEM], "customer": _CUSTOMER, "shipping_method": "pick-up"},
     "admin_update_orders": {"action": "accept", "status": "ordered"},
@@ -116,6 +121,7 @@ PLACEHOLDERS = {
     PRODUCT_ID: "a product's ID from /api/v1/products",
     ORDER_ID: "an order's ID",
     AMENDMENT_ID: "the ID of the order's pending_amendment",
+    IMAGE_HASH: "a hash from the product's images",
     ROOM_TOKEN: "the access_token from POST /api/v1/rooms",
     REQUIRED_PARAMETERS["access_token"]: "the access_token from POST /api/v1/checkout",
     REQUIRED_PARAMETERS["id"]: "a proposal's ID from /api/v1/proposals",

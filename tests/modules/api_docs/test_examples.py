@@ -118,6 +118,8 @@ async def test_admin_examples(market: OrderEnvironment, requests: dict[str, Exam
             values = {examples.ORDER_ID: unwanted if name == "admin_reject_order" else order}
             if name == "admin_withdraw_amendment":
                 values[examples.AMENDMENT_ID] = (await api.json(f"GET /orders/{order}"))["pending_amendment"]["id"]
+            if name == "admin_set_images":
+                values[examples.IMAGE_HASH] = (await api.json(f"GET /products/{examples.SKU}"))["images"][0]
             await send(requests[name].substitute(values), api.server, tmp_path, api.token)
 
 
