@@ -463,6 +463,7 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     discount: Annotated[str, describe_field("Such as 3.00 or 10%. Needs customer_prices:write.")] = ""
     certificate: Annotated[str, describe_field("The number of a tax exemption certificate.")] = ""
     exempt_tax: Annotated[str, describe_field("The one tax that it covers.")] = ""
+    is_taxable: Annotated[bool, describe_field("Charge tax although the account is exempt.")] = False
     correct_stock: Annotated[bool, describe_field("Raise the stock if it is too low. Needs stock:write.")] = False
     is_backorder: Annotated[bool, describe_field("Owe what the stock lacks. Needs stock:write.")] = False
     addition_to: Annotated[str, describe_field("An order whose withdrawn change sets the highest prices.")] = ""

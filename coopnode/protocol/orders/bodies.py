@@ -195,6 +195,7 @@ class RequestBody(TypedDict, total=False):
     emails_buyer: bool
     entered_by_seller: bool
     exemption: list[str]
+    taxable: bool
     trade_account: bytes
     for_group_buy: str
     group_buy: str

@@ -355,6 +355,7 @@ EVENT_SCHEMAS: dict[
             "entered_by_seller": validation.boolean,  # a phone or counter order; counts only from the seller's own node
             "exemption": _EXEMPTION,  # counts only if `entered_by_seller` does
             "trade_account": validation.binary(32),  # a company's key; likewise
+            "taxable": validation.boolean,  # the buyer's exemptions do not cover this order
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
             "joint_payment": _JOINT_PAYMENT,  # asks for a license to collect the payment

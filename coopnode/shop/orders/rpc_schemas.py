@@ -443,6 +443,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """
     prices: dict[str, int] = field(default_factory=dict)
     """By SKU, the unit price in minor units that was charged, where that may not be the listed one."""
+    is_taxable: bool = False
+    """The account's tax exemptions do not cover these goods, such as a farmer's dog food."""
 
     def list_permissions(self) -> list[Permission]:
         """Other prices, the payment, the handover and exceeding the stock need their own permissions."""

@@ -236,7 +236,11 @@ def _request_quote(
             customer.setdefault("shipping_address", customer["billing_address"])
     if number := " ".join(request.purchase_order_number.split()):
         fields["purchase_order_number"] = number
+    if request.is_taxable:
+        fields["taxable"] = True
     if request.certificate.strip():
+        if request.is_taxable:
+            raise InvalidInputError("Either enter a certificate or charge tax.").for_field("certificate")
         fields["exemption"] = _build_exemption(load_taxing_terms(tx, context), request)
     draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
     checkout.check_out(tx, context, access_token, [draft], customer, fields)

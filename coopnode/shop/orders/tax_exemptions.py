@@ -36,7 +36,7 @@ SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 
 def get_exemption_reason(account: CustomerTerms | None, request: RequestBody) -> str:
     """Return why a trade account makes a request tax-free, or "". It does not cover goods bought for others."""
-    return account.exemption_reason if account and _is_for_own_use(account, request) else ""
+    return account.exemption_reason if account and _can_be_exempt(account, request) else ""
 
 
 def _list_exemptions(
@@ -45,11 +45,11 @@ def _list_exemptions(
     if "exemption" in request and terms.is_for_staff:
         place, tax, certificate = request["exemption"]
         return (TaxExemption(place, tax, certificate, FOREVER_MS),)
-    return account.exemptions if account and _is_for_own_use(account, request) else ()
+    return account.exemptions if account and _can_be_exempt(account, request) else ()
 
 
-def _is_for_own_use(account: CustomerTerms, request: RequestBody) -> bool:
-    return account.is_approved and not SHARED_ORDER_FIELDS & request.keys()
+def _can_be_exempt(account: CustomerTerms, request: RequestBody) -> bool:
+    return account.is_approved and not request.get("taxable") and not SHARED_ORDER_FIELDS & request.keys()
 
 
 def has_tax_added(line: QuoteLine) -> bool:

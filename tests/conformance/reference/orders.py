@@ -186,6 +186,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
                 {"due_days": integer(0, 365)},
             ),
             "exemption": tuple_of(text_field(2, 6), text_field(0, 100), SHORT_TEXT),
+            "taxable": boolean,
             "language": text_field(2, 35),
             "legal": LEGAL,
             "offer": binary(16),

@@ -79,6 +79,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "joint_payment": JOINT_PAYMENT | {"due_days": 7},
         "named_taxes": True,
         "exemption": ["CA-BC", "PST", "R-1"],
+        "taxable": True,
         "language": "de",
         "place": {"lat_e7": 1, "lon_e7": 1},
         "group_buy": "pool-1",

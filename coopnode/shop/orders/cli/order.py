@@ -125,6 +125,7 @@ def parse_customer_options(details: Mapping[str, str]) -> rpc_schemas.CustomerDe
 @click.option("--purchase-order", default="", help="The customer's order or job number.")
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
+@click.option("--taxable", is_flag=True, help="Charge tax although the account is exempt.")
 @click.option("--paid", is_flag=True, help="The customer has paid.")
 @click.option("--paid-by", type=click.Choice(MANUAL_METHODS), help="How they paid, with --paid.")
 @click.option("--handed-over", is_flag=True, help="The customer has the goods.")
@@ -135,6 +136,7 @@ def create_order(
     /,
     items: tuple[str, ...],
     *,
+    taxable: bool,
     paid: bool,
     paid_by: ManualMethod | None,
     handed_over: bool,
@@ -156,6 +158,7 @@ def create_order(
             handed_over,
             certificate=details["certificate"],
             exempt_tax=details["exempt_tax"],
+            is_taxable=taxable,
             note=details["note"],
             paid_by=paid_by or "",
             account=details["account"],
