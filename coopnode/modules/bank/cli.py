@@ -189,6 +189,8 @@ def _print_transaction(transaction: schemas.BankTransactionView) -> None:
     if transaction.offsets:
         refunds = ", ".join(f"{offset.balance_due.text} on {offset.number}" for offset in transaction.offsets)
         output.print_line(f"  To offset the refunds that are due ({refunds}): coopnode bank offset {transaction.id}")
+    if transaction.shortfall_warning:
+        output.print_line(f"  {transaction.shortfall_warning}")
     if transaction.shortfall:
         output.print_line(
             f"  To grant {transaction.shortfall.text} as a discount: coopnode bank settle {transaction.id}"

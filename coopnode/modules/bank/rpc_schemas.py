@@ -79,6 +79,8 @@ class BankTransactionView(Struct):
     """If set, recording it requires `not_assigned_before`."""
     offsets: list[OrderSuggestion] = []
     """The refunds that `OffsetBankTransaction` would count as paid, with the part to offset as `balance_due`."""
+    shortfall_warning: Message | None = None
+    """Why that discount may be the wrong remedy."""
 
 
 class StatementSummary(Struct):

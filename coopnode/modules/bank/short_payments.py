@@ -44,6 +44,8 @@ class ShortPayment:
     """Refunds that are due to the same customer, up to the shortfall."""
     discounts: dict[bytes, int]
     """The shortfall in proportion to `owed`. Empty if it is large, or if it equals refunds that are due."""
+    is_tax_withheld: bool
+    """Whether the shortfall is exactly the sales' tax, as when a customer claims an exemption afterward."""
 
 
 def find_short_payment(
@@ -73,6 +75,7 @@ def find_short_payment(
         shortfall_minor,
         offsets=exact or service.spread_amount(shortfall_minor, credits_minor),
         discounts=_spread_in_proportion(shortfall_minor, owed) if can_discount else {},
+        is_tax_withheld=shortfall_minor == sum(order.total.tax_minor for order in orders.values()),
     )
 
 

@@ -32,6 +32,10 @@ MAX_CANDIDATES = 1_000
 """Only this many unpaid orders are considered for suggestions, since each has to be loaded."""
 _REFERENCE_FRAGMENT_CHARS = 6
 """One typo leaves at least this many consecutive characters of a reference intact."""
+_WITHHELD_TAX = Message(
+    "Exactly the tax is missing, and a discount leaves most of it due. "
+    "If the customer is exempt, record a return and enter the order again without tax."
+)
 _EXPLANATIONS: dict[str, Message] = {
     ReviewReason.QUEUED: Message("The import has not finished. If it was interrupted, import the file again."),
     ReviewReason.NO_REFERENCE: Message("Its text has no payment reference that belongs to one of your orders."),
@@ -121,6 +125,7 @@ class TransactionViewBuilder:
             else None,
             restore_warning=recovery.get_restore_warning(self._mailbox.tx, row) if needs_review else None,
             offsets=[self._suggest_offset(*offset) for offset in short.offsets.items()] if short else [],
+            shortfall_warning=_WITHHELD_TAX if short and short.discounts and short.is_tax_withheld else None,
         )
 
     def _suggest_offset(self, thread_id: bytes, amount_minor: int) -> OrderSuggestion:
