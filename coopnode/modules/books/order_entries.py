@@ -61,8 +61,10 @@ def iter_subtotals(
     for index, (tax_country, part) in enumerate(parts):
         country = countries.get(part.tax.category, tax_country or home)
         deposits = (line for line in total.lines if line.is_deposit and last_indexes.get(line.tax) == index)
+        reasons = (line.quoted.get("exemption_reason", "") for line in total.lines if line.tax == part.tax)
         entry = replace(
             base.with_subtotal(part),
+            exemption="; ".join(dict.fromkeys(filter(None, reasons))),
             id=f"{base.id} {index}",
             country=country,
             is_foreign=country != home,

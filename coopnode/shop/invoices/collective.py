@@ -98,7 +98,8 @@ def _merge_taxes(parts: Sequence[models.Invoice]) -> Iterator[models.TaxBreakdow
         tax_minor = int((net_minor * tax.percent / 100).to_integral_value(ROUND_HALF_UP))
         if any(part.itemized_taxes for part in parts):
             tax_minor = sum(breakdown.tax_minor for breakdown in same)
-        reason = "; ".join(dict.fromkeys(filter(None, (breakdown.exemption_reason for breakdown in same))))
+        reasons = (reason for breakdown in same for reason in breakdown.exemption_reason.split("; "))
+        reason = "; ".join(dict.fromkeys(filter(None, reasons)))
         yield models.TaxBreakdown(tax, net_minor, tax_minor, reason, same[0].exemption_code)
 
 

@@ -71,6 +71,8 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
     """Whether it is from a period that was closed before the ledger had such entries."""
     statement_month: int = 0
     """The month of the member's statement that has it, whenever it is booked; 0 for none."""
+    exemption: str = ""
+    """Why some tax is not charged, such as the number of the customer's certificate."""
 
     @property
     def is_opening(self) -> bool:

@@ -93,12 +93,12 @@ def write_list(export: LedgerExport) -> str:
     texts = ["type", "number", "invoice", "order", "party", "party_vat_id", "country", "due", "currency"]
     texts += ["tax_category", "tax_percent", "payment_method", "payment_id"]
     amounts = ["net", "tax", "rounding", "gross", "paid"]
-    rows: list[Sequence[object]] = [["date", "document_date", *texts, *amounts, "jurisdiction", "taxes"]]
+    rows: list[Sequence[object]] = [["date", "document_date", *texts, *amounts, "jurisdiction", "taxes", "exemption"]]
     for entry in export.entries:
         *charged, paid = (format_amount(getattr(entry, f"{name}_minor"), entry.currency) for name in amounts)
         if entry.party_account is accounts.Account.PENDING_INPUT_TAX:  # The invoice's own row has the other amounts.
             charged = ["", format_amount(entry.tax_minor, entry.currency), "", ""]
-        taxes = (f"{tax.name} {format_amount(tax.tax_minor, entry.currency)}" for tax in entry.named_taxes)
+        taxes = (f"{tax.name} {format_amount(tax.tax_minor, entry.currency)}".lstrip() for tax in entry.named_taxes)
         rows.append(
             [
                 entry.day,
@@ -108,6 +108,7 @@ def write_list(export: LedgerExport) -> str:
                 paid if entry.paid_minor else "",
                 escape_csv_formula(entry.place),
                 escape_csv_formula("; ".join(taxes)),
+                escape_csv_formula(entry.exemption),
             ]
         )
     return _write_csv(rows)

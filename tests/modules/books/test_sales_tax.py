@@ -207,3 +207,10 @@ def test_backdated_counter_sale_is_not_booked_today(texas: OrderEnvironment, is_
     with pytest.raises(InvalidInputError, match="in the past"):
         run(texas, CreateOrder, delivery_date=get_day(texas, -2), **sale)
     assert run(texas, CreateOrder, delivery_date=get_day(texas, 0), **sale)["number"].endswith("00001")
+
+
+def test_sales_list_names_the_certificate(texas: OrderEnvironment) -> None:
+    items = [{"sku": "drill", "quantity": 1}]
+    run(texas, CreateOrder, items=items, certificate="320", is_paid=True, is_handed_over=True)
+    content = run(texas, ExportBooks, period=get_day(texas, 0)[:4], format="sales")["content"]
+    assert content.count(b",US-TX exemption certificate 320") == 1
