@@ -124,7 +124,8 @@ def _parse_move(form: Form) -> schemas.DecideCustomerMove:
 
 def _parse_credit(form: Form) -> schemas.AddPrepaidCredit:
     count = read_integer(form, "count")
-    return parse_form(schemas.AddPrepaidCredit, form, is_repayment="repayment" in form, expected_count=count)
+    buttons = {"is_repayment": "repayment" in form, "is_reversal": "reversal" in form}
+    return parse_form(schemas.AddPrepaidCredit, form, expected_count=count, **buttons)
 
 
 def _parse_terms(form: Form) -> schemas.SetCustomerTerms:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from datetime import tzinfo
 from typing import Any
 
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import to_entered_ms
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
@@ -184,6 +184,30 @@ def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
         _offset_refunds(mailbox, entry)
 
 
+def take_back_credit(mailbox: MessageBox, customer_id: bytes, at_ms: int) -> None:
+    """Undo payments from prepaid credit, newest order first, until a reversed top-up leaves the credit at zero.
+
+    Raises InvalidInputError if the orders hold too little of it.
+    """
+    table = mailbox.tx.table(TradeAccountTable)
+    missing_minor = -table.get_prepaid_minor(customer_id)
+    for row in reversed(table.list_prepaid_orders(customer_id)):
+        if missing_minor <= 0:
+            break
+        with suppress(NodeError):  # An older order gives the credit back instead.
+            order = recording.load_sale(mailbox.tx, mailbox.context, row.thread_id)
+            # An order's refunds cannot exceed its payments.
+            amount_minor = min(missing_minor, row.prepaid_minor, order.paid_minor - order.refunded_minor)
+            if amount_minor > 0:
+                payments = payment_status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT)
+                paid_ms = max(at_ms, *(event.body.get("paid_ms", event.message.sent_at_ms) for event in payments))
+                body = _build_credit_event(order, OrderEventKind.CONFIRM_PAYMENT, -amount_minor)
+                recording.send_seller_event(mailbox, order, body | {"paid_ms": paid_ms})
+                missing_minor -= amount_minor
+    if missing_minor > 0:
+        raise InvalidInputError("This is more than the customer's prepaid credit and the orders that it has paid.")
+
+
 def _offset_refunds(mailbox: MessageBox, entry: CreditEntryRow) -> None:
     """Turn refunds that are due into prepaid credit, as far as a top-up leaves other orders unpaid.
 
@@ -257,7 +281,8 @@ def build_statement(tx: Transaction, customer_id: bytes) -> Json:
     rows = [[number, due_ms, min(minor, MAX_PRICE_MINOR)] for (due_ms, number), minor in sorted(invoices.items())]
     return {
         "balance_minor": min(sum(row.balance_minor for row in orders), MAX_PRICE_MINOR),
-        "prepaid_minor": tx.table(TradeAccountTable).get_prepaid_minor(customer_id),
+        # It is negative while a top-up is being reversed.
+        "prepaid_minor": max(0, tx.table(TradeAccountTable).get_prepaid_minor(customer_id)),
         "invoices": rows[:MAX_OPEN_INVOICES],
     }
 

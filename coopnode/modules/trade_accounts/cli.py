@@ -114,11 +114,13 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 @_reference_option
 @_date_option
 @_method_option
-def top_up(state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod) -> None:
+@click.option("--undo", is_flag=True, help="It has bounced or was mistyped. Orders that have used it become unpaid.")
+def top_up(
+    state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod, undo: bool
+) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    _print_customer(
-        state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference, date=date, method=method))
-    )
+    request = schemas.AddPrepaidCredit(name, amount, reference=reference, date=date, method=method, is_reversal=undo)
+    _print_customer(state.execute(request))
 
 
 @add_command(customer, "pay-back", '"Corner Cafe" 120.50')
@@ -192,7 +194,12 @@ def _print_customer(view: schemas.CustomerView) -> None:
     output.print_fields({name: value for name, value in fields.items() if value})
     if terms is not None and terms.invoices:
         rows = [
-            (row.number, output.format_time(row.due_ms), row.amount.text, "overdue" if row.is_overdue else "")
+            (
+                row.number,
+                output.format_time(row.due_ms).split()[0],
+                row.amount.text,
+                "overdue" if row.is_overdue else "",
+            )
             for row in terms.invoices
         ]
         output.print_table(("invoice", "due", ">open", "status"), rows)

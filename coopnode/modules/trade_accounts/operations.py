@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.i18n import to_entered_ms
 from coopnode.common.inputs import parse_period_ms
 from coopnode.common.money import format_money, parse_price_input
-from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
+from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves, views
 from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
@@ -212,10 +212,11 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
     prepaid_minor = tx.table(TradeAccountTable).get_prepaid_minor(account.customer_id)
     if not amount_minor:
         raise InvalidInputError("Enter an amount above zero.").for_field("amount")
-    if request.is_repayment and amount_minor > prepaid_minor:
+    if request.is_repayment and not request.is_reversal and amount_minor > prepaid_minor:
         limit = format_money(prepaid_minor, account.currency)
         raise InvalidInputError("Enter an amount above zero and up to {limit}.", limit=limit).for_field("amount")
-    fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
+    sign = -1 if request.is_repayment or request.is_reversal else 1
+    fields = {"amount_minor": sign * amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
     if request.method not in ("", "transfer"):
@@ -230,6 +231,8 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
         fields["revision"] = to_entered_ms(paid_ms, context.config.zone)
     latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
+    if request.is_reversal:  # Afterward, or the credit that an order gives back would pay it again.
+        balances.take_back_credit(mailbox, account.customer_id, paid_ms)
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 

@@ -209,6 +209,8 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
     """When the money moved, as YYYY-MM-DD, if not today."""
     method: ManualMethod = ""
     """How it moved, if not by bank transfer."""
+    is_reversal: bool = False
+    """A top-up has bounced or was mistyped. Like a repayment, but orders that have used it become unpaid."""
 
 
 class IssueMonthlyInvoice(RpcRequest[InvoiceRunResult], tag="customer.invoice"):

@@ -140,11 +140,10 @@ class _TradeAccounts(CustomerAccounts):
         if minor and sum(row.amount_minor for row in earlier if row.customer_id != account.customer_id):
             raise InvalidInputError("This transaction is already another customer's prepaid credit.")
         if change := minor - sum(row.amount_minor for row in earlier if row.customer_id == account.customer_id):
-            if -change > self._table.get_prepaid_minor(account.customer_id):
-                raise InvalidInputError("Orders have already used this prepaid credit.")
             reference += f"/{len(earlier)}" if earlier else ""
+            amount = format_amount(abs(change), currency)
             request = AddPrepaidCredit(
-                account.customer_id.hex(), format_amount(abs(change), currency), change < 0, reference, date=day
+                account.customer_id.hex(), amount, reference=reference, date=day, is_reversal=change < 0
             )
             operations.add_credit(self._tx, context, request)
         return account.customer_id

@@ -187,6 +187,10 @@ class TradeAccountTable(FeatureTable):
         condition = "customer_id = ? AND (balance_minor <> 0 OR uninvoiced_since_ms IS NOT NULL)"
         return self._select_orders(condition, customer_id)
 
+    def list_prepaid_orders(self, customer_id: bytes) -> list[TradeOrderRow]:
+        """Return a customer's orders that have used prepaid credit, oldest first."""
+        return self._select_orders("customer_id = ? AND prepaid_minor > 0", customer_id)
+
     def list_uninvoiced_orders(self, before_ms: int) -> list[TradeOrderRow]:
         """Return the orders with goods shipped before *before_ms* that await a monthly invoice, oldest first."""
         return self._select_orders("uninvoiced_since_ms < ?", before_ms)

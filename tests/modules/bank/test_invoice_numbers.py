@@ -193,13 +193,20 @@ def test_refund_that_is_due_is_recorded_by_its_invoice_number(shop: OrderEnviron
     assert get_state(shop, order) == PAID
 
 
+@pytest.mark.parametrize(("paid_minor", "is_warned"), [(935, True), (936, False)])
+def test_discount_for_exactly_the_tax_has_a_warning(shop: OrderEnvironment, paid_minor: int, is_warned: bool) -> None:
+    import_files(shop, to_camt((paid_minor, invoice(shop, shop.buy(("flour", 4))))))
+    (transaction,) = list_transactions(shop)
+    assert bool(transaction["shortfall_warning"]) is is_warned
+
+
 def test_installment_is_no_short_payment(shop: OrderEnvironment) -> None:
     import_files(shop, to_camt((854, buy(shop)[1])))
     with pytest.raises(InvalidInputError, match="not a small short payment"):
         decide(shop, SettleBankTransaction, list_transactions(shop, "matched")[0])
 
 
-def test_top_up_counts_once_and_can_be_undone_until_it_is_used(shop: OrderEnvironment) -> None:
+def test_top_up_counts_once_and_can_be_undone(shop: OrderEnvironment) -> None:
     set_terms(shop)
     import_files(shop, camt(camt_entry(50_000, "Top-up", currency="CHF")))
     with pytest.raises(InvalidInputError, match="no account in CHF"):
@@ -213,8 +220,9 @@ def test_top_up_counts_once_and_can_be_undone_until_it_is_used(shop: OrderEnviro
     assert get_balances(shop)["prepaid"] == 0
     decide(shop, CreditBankTransaction, transaction, customer="bert")
     shop.buy()
-    with pytest.raises(InvalidInputError, match="already used"):
-        decide(shop, ReopenBankTransaction, transaction)
+    used_minor = 50_000 - get_balances(shop)["prepaid"]
+    decide(shop, ReopenBankTransaction, transaction)
+    assert (get_balances(shop)["prepaid"], get_balances(shop)["balance"]) == (0, used_minor)
 
 
 @pytest.mark.parametrize("text", ["Refund {}", "RETURNED DEPOSIT ITEM", "Deposited item returned", "ACH RETURN R01"])

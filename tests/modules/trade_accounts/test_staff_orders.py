@@ -138,3 +138,33 @@ def test_monthly_invoice_names_each_job(env: OrderEnvironment) -> None:
     invoice = load_invoice_file(env, "anna", order["id"])
     assert b">Job 17<" in invoice
     assert b">PO-9<" in invoice
+
+
+def test_exempt_account_can_be_charged_tax_on_one_order(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100", exemption_reason="Farm use")
+    assert [enter_order(env, is_taxable=value)["total"]["minor"] for value in (True, False)] == [1_000, 935]
+    with pytest.raises(InvalidInputError, match="certificate or charge tax"):
+        enter_order(env, is_taxable=True, certificate="320")
+
+
+@pytest.mark.parametrize(("amount", "due"), [("5", [0, 0]), ("15", [0, 250]), ("30", [750, 1_000])])
+def test_undone_top_up_reopens_the_newest_orders(env: OrderEnvironment, amount: str, due: list[int]) -> None:
+    add_customer(env, credit_limit="100")
+    orders = [enter_order(env)["id"] for _ in range(2)]
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="30")
+    env.send_event("anna", orders[0], "receive_return", lines=[[0, 1]])
+    with pytest.raises(InvalidInputError, match="more than"):
+        env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="30.01", is_reversal=True)
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount=amount, is_reversal=True)
+    assert [env.view_order("anna", order)["balance_due"]["minor"] for order in orders] == due
+    assert get_amount(env, "balance") == sum(due)
+    assert get_amount(env, "prepaid") == max(0, 1_250 - 100 * int(amount))
+
+
+def test_monthly_invoice_states_each_exemption_once(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100", monthly_invoice=True, exemption_reason="Farm use; No. 320")
+    enter_order(env)
+    set_terms(env, NAME, exemption_reason="Farm use; No. 321")
+    order = enter_order(env)
+    env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)
+    assert b">Farm use; No. 320; No. 321<" in load_invoice_file(env, "anna", order["id"])
