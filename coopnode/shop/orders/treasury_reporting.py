@@ -122,12 +122,15 @@ def publish_accounts(mailbox: MessageBox) -> None:
     """Publish this member's monthly sales and purchase totals if they changed, at most hourly.
 
     Totals that confirm the other member's published ones go out at once: they reveal nothing new, and the trade is
-    shown as disputed until then. So do those of past months, which the treasurer may be about to bill and close.
+    shown as disputed until then. So do those of past months, which the treasurer may be about to bill and close, and
+    all totals on the member's last day, since nothing that they publish after leaving counts.
     """
     tx = mailbox.tx
     now_ms = mailbox.context.env.now_ms()
     own_id = mailbox.context.member_id
-    is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
+    leaves_at_ms = mailbox.context.require_state().departures.get(own_id)
+    is_last_day = leaves_at_ms is not None and leaves_at_ms - now_ms <= DAY_MS
+    is_due = is_last_day or abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
     for month, currency, counterparty in tx.table(TreasurySaleTable).list_unpublished_accounts():
         account_key = sales_reports.AccountKey(month, currency, counterparty)

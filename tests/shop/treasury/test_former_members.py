@@ -7,7 +7,9 @@ from typing import Any
 
 import pytest
 
+from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.catalog import countersignatures
+from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.treasury.former_members import preserve_accounts
 from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
@@ -16,7 +18,13 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.audit_steps import MONTH, buy_anvil, list_outstanding, pass_days, request_proof
 from tests.shop.treasury.departures import BILLED, join, leave, preserve, sell_and_leave, transport
 from tests.shop.treasury.raw_records import get_record_keys, publish_rows
-from tests.shop.treasury.treasury_coop import appoint_treasurer, get_member_totals, publish_all_accounts
+from tests.shop.treasury.treasury_coop import (
+    appoint_treasurer,
+    get_member_totals,
+    publish_all_accounts,
+    set_policy,
+    write_accounts,
+)
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
@@ -54,6 +62,21 @@ def test_unreported_trade_is_pointed_out_and_billed(transport: FakeTransport, na
     request_proof(transport, "dora")
     pass_days(transport, 8)
     assert list_outstanding(transport, "dora") == BILLED
+
+
+@pytest.mark.parametrize(("days_left", "fee"), [(0, "20.00 EUR"), (2, "10.00 EUR")])
+def test_sales_are_reported_at_once_only_on_the_last_day(transport: FakeTransport, days_left: int, fee: str) -> None:
+    net = transport.net
+    set_policy(net, "leave_ms", 14 * DAY_MS)
+    transport.execute("anna", rpc(LeaveCoop))
+    net.clock.tick((14 - days_left) * 24 * 60 - 30)
+    for _ in range(2):
+        transport.execute(
+            "anna", rpc(CreateOrder), items=[{"sku": "anvil", "quantity": 1}], is_paid=True, is_handed_over=True
+        )
+        net.run_operation("anna", write_accounts)
+    report = net.run_operation("bert", rpc(GetTreasuryReport), period=MONTH[:4])
+    assert get_member_totals(report, "anna")["fee"] == fee
 
 
 def test_sale_after_leaving_owes_the_coop_nothing(transport: FakeTransport) -> None:
