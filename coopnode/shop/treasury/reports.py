@@ -67,6 +67,16 @@ def load_payment_account(tx: Transaction, context: NodeContext) -> Mapping[str, 
     return None if is_recalled else loaded.bank_account
 
 
+def is_account_lapsing(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether statements omit the co-op's bank account, or will once another member who set it has left."""
+    loaded = load_journal(tx, context)
+    if loaded.bank_account is None:
+        return False
+    author_id = loaded.bank_account_author_id
+    is_leaving = author_id != context.member_id and author_id in context.require_state().departures
+    return is_leaving or load_payment_account(tx, context) is None
+
+
 def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPeriod, *, has_traded: bool) -> bool:
     # A reinstatement changes the date of admission.
     was_member = has_traded or to_month(state.members[member_id].since_ms) <= period.last

@@ -10,7 +10,8 @@ from coopnode.common.errors import NodeError
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.treasury.rpc_schemas import GetStatement, SetTreasuryAccount
-from tests.support.members import InMemoryCoop
+from tests.support.dashboard import get_tasks
+from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
@@ -34,8 +35,13 @@ def get_iban(net: InMemoryCoop) -> str:
     return str((net.run_operation("bert", rpc(GetStatement))["account"] or {}).get("iban", ""))
 
 
+def is_asked_for_account(net: InMemoryCoop, name: str) -> bool:
+    return "bank account" in str(get_tasks(net[name].context))
+
+
 @pytest.fixture
-def coop(net: InMemoryCoop) -> InMemoryCoop:
+def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
+    set_initial_policy(monkeypatch, {"leave_ms": 14 * DAY_MS})
     net.create_coop("anna", "bert", "cara")
     elect(net, "cara")
     set_account(net, "cara", IBAN)
@@ -54,6 +60,7 @@ def test_removed_treasurer_loses_their_account_and_powers(coop: InMemoryCoop, ef
     if effect["kind"] == "expel":
         coop.stop("cara")
     elect(coop, "anna")
+    assert is_asked_for_account(coop, "anna")
     set_account(coop, "anna", OTHER_IBAN)
     assert get_iban(coop) == OTHER_IBAN
 
@@ -68,3 +75,13 @@ def test_leaving_before_a_removal_does_not_keep_the_account(coop: InMemoryCoop) 
 def test_account_outlasts_an_ordinary_handover(coop: InMemoryCoop) -> None:
     elect(coop, "anna")
     assert get_iban(coop) == IBAN
+    assert not is_asked_for_account(coop, "anna")
+
+
+def test_successor_is_asked_for_the_account_before_its_author_leaves(coop: InMemoryCoop) -> None:
+    coop.run_operation("cara", rpc(LeaveCoop))
+    assert not is_asked_for_account(coop, "cara")
+    elect(coop, "anna")
+    assert [is_asked_for_account(coop, name) for name in ("anna", "bert")] == [True, False]
+    set_account(coop, "anna", IBAN)
+    assert not is_asked_for_account(coop, "anna")

@@ -202,6 +202,9 @@ def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[Memb
         return
     from coopnode.shop.treasury import billing_statements, books, reports, totals
 
+    if reports.is_treasurer(tx, context) and reports.is_account_lapsing(tx, context):
+        text = _("Enter the co-op's bank account again, so that statements show it")
+        yield MemberTask(text, 1, "/admin/treasury/statement", "treasury:read")
     coop_books = books.CoopBooks(tx, context)
     month = to_month(context.env.now_ms())
     for _index in range(MAX_STATEMENT_MONTHS):
