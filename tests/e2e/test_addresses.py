@@ -278,7 +278,7 @@ def test_only_reachable_member_gets_its_backup_from_holders_behind_routers(
 
     # From a file or a copied folder, under any name.
     assert "keeps those of: anna" in bert.try_cli("backup", str(tmp_path / "x"), "--member", "nobody").stderr
-    bert.cli("backup", str(tmp_path / "from bert.dat"), "--member", "Anna")
+    bert.cli("backup", str(tmp_path / "from bert.dat"), "--member", "Ann")
     (folder,) = (
         path for path in (cora.home / "backups" / "held").iterdir() if path.name != bert.get_status()["member"]
     )

@@ -431,7 +431,8 @@ def format_recovery_key(seed: bytes) -> str:
 
 def parse_recovery_key(text: str) -> bytes:
     """Parse a recovery key and return its seed. Raises NodeError if it was mistyped."""
-    compact = "".join(text.split()).replace("-", "").upper()
+    # Base32 has no 0, 1 or 8, so these can only be the letters that they resemble.
+    compact = "".join(text.split()).upper().translate(str.maketrans("018", "OIB", "-"))
     try:
         data = base64.b32decode(compact + "=" * (-len(compact) % 8))
     except ValueError as error:

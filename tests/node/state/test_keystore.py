@@ -256,3 +256,8 @@ def test_passphrase_encryption_detects_dropped_and_reordered_chunks() -> None:
     for damaged in (salt, salt + first, salt + last, salt + last + first):
         with pytest.raises(SecretDecryptionError):
             decrypt_with_passphrase("secret", memoryview(damaged), b"label")
+
+
+def test_recovery_key_accepts_digits_for_the_letters_that_they_resemble() -> None:
+    seed = base64.b32decode("OIB" + "A" * 49 + "====")
+    assert keystore.parse_recovery_key("018" + keystore.format_recovery_key(seed)[3:]) == seed

@@ -62,6 +62,8 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
     held = list_held(tx, context)
     text = request.member.strip().casefold()
     matches = [backup for backup in held if text == backup.name.casefold() or backup.member.startswith(text)]
+    if not matches:
+        matches = [backup for backup in held if backup.name.casefold().startswith(text)]
     if len(matches) != 1:
         raise NotFoundError(
             "This node keeps no backup for '{member}'. It keeps those of: {names}.",
