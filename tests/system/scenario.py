@@ -70,7 +70,8 @@ def check_records(coop: Coop) -> None:
         log = member.log.read_text()
         assert "Traceback" not in log, f"{member} has logged an unexpected error"
         # A refusal by a business rule has no traceback, but it stalls an order just the same.
-        stalled = re.findall(rf"(?:{INBOX_JOB}|{THREAD_JOB}) job .* failed: .*", log)
+        # A node that has rolled back is right to set the next release's greetings aside.
+        stalled = re.findall(rf"(?:{INBOX_JOB}|{THREAD_JOB}) job (?!'greeting ).* failed: .*", log)
         assert not stalled, f"{member} could not handle messages: {stalled}"
     coop.clock.wait_for(lambda: len(set(map(checks.read_minutes, coop.list_voters(members)))) == 1, "equal minutes")
     coop.clock.jump(HOUR_MS)  # totals are published hourly
