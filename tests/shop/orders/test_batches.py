@@ -289,6 +289,7 @@ def test_no_shows_end_together_whether_packed_or_not(shop: OrderEnvironment, res
     update(shop, "deliver", orders=[taken])
     context = shop.net["anna"].context
     before = context.database.read(load_quantity, context, "flour")
+    assert before is not None
     assert set(update(shop, "not-collected", restock=restock)) == {unpacked, ready}
     assert [shop.view_order("anna", order)["total"]["minor"] for order in (unpacked, ready)] == [0, 0]
     assert context.database.read(load_quantity, context, "flour") == before + (2_000 if restock else 0)
