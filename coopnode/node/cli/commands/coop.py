@@ -201,9 +201,12 @@ def show_tellers(state: CliContext) -> None:
     ]
     output.print_table(("teller", "id", "", ""), rows)
     text = f"{result.max_offline:,} of them can be offline" if result.max_offline else "all must be online"
-    output.print_line(
-        f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
-    )
+    if len(result.tellers) == 1:
+        output.print_line("A decision is final once this teller has signed it.")
+    else:
+        output.print_line(
+            f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
+        )
     if (tellers := liveness.tellers) is not None:
         for label, members in (
             ("Cannot be tellers until their nodes run and support the current rules", tellers.unready),
