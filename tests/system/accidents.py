@@ -11,6 +11,7 @@ from functools import partial
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.state.business_clock import MIN_WITNESSES
+from coopnode.node.state.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.durations import DAY_MS
 from tests.system import checks, operators, trade, votes
 from tests.system.coop import Coop
@@ -22,11 +23,18 @@ from tests.system.world import Accident
 def strike(coop: Coop, accident: Accident, victim: Machine) -> None:
     """Let an accident happen, and check that the co-op is whole again afterward."""
     coop.log(f"{accident} at {victim}")
+    series = _read_number_series(victim)
     _ACCIDENTS[accident](coop, victim)
     operators.send_links(coop)
     trade.complete_orders(coop, coop.find_group(victim))
     checks.check_groups(coop)
     checks.check_books(coop, victim)
+    if accident in _INTERRUPTIONS:
+        assert _read_number_series(victim) == series, f"{victim} has lost nothing, but starts new invoice numbers"
+
+
+def _read_number_series(member: Machine) -> object:
+    return member.query("SELECT value FROM meta WHERE name = ?", NUMBER_SERIES_KEY)
 
 
 # Interruptions
@@ -254,6 +262,7 @@ def _wait_for_alert(coop: Coop, machine: Machine, code: str) -> None:
     coop.clock.wait_for(lambda: code in machine.list_alerts(), f"the alert {code} at {machine}")
 
 
+_INTERRUPTIONS = (Accident.RESTART, Accident.CRASH, Accident.NEW_ADDRESS, Accident.WRONG_CLOCK)
 _ACCIDENTS: dict[Accident, Callable[[Coop, Machine], None]] = {
     Accident.RESTART: _restart,
     Accident.CRASH: _crash,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import sqlite3
 import subprocess
 import tempfile
 from contextlib import closing
@@ -149,6 +150,11 @@ class Machine:
 
     def list_alerts(self) -> set[str]:
         return {alert["code"] for alert in self.call("status")["alerts"]}
+
+    def query(self, sql: str, *parameters: object) -> list[Any]:
+        """Read the database, for what no command shows."""
+        with closing(sqlite3.connect(f"file:{self.home}/node.db?mode=ro", uri=True)) as connection:
+            return connection.execute(sql, parameters).fetchall()
 
     def _fork(self, args: list[str], stdout: Path, stderr: Path) -> ForkedCommand:
         clock = self._clock

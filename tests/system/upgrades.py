@@ -7,9 +7,7 @@ the story depends on all five members being there.
 
 from __future__ import annotations
 
-import sqlite3
 import time
-from contextlib import closing
 from pathlib import Path
 from random import Random
 
@@ -205,5 +203,4 @@ class RollingUpgrade:
 
 
 def _list_greetings(member: Machine) -> set[tuple[bytes, str]]:
-    with closing(sqlite3.connect(f"file:{member.home}/node.db?mode=ro", uri=True)) as connection:
-        return set(connection.execute("SELECT id, recipient FROM greetings"))
+    return set(member.query("SELECT id, recipient FROM greetings"))
