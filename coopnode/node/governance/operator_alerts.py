@@ -306,6 +306,15 @@ def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
     )
 
 
+def is_losing_second_teller(state: CoopState) -> bool:
+    """Return whether departures will leave one teller, and no election is open to seat a member who is on standby."""
+    leaving = set(state.departures)
+    remaining = state.regular_candidates - leaving
+    if not (len(remaining) == 1 < len(state.regular_candidates) and state.standby_candidates - leaving):
+        return False
+    return not any(map(_is_teller_election, state.polls.values()))
+
+
 def _is_teller_election(poll: PollState) -> bool:
     return bool(poll.effect["kind"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
 

@@ -16,7 +16,7 @@ from coopnode.node.catalog.queries import CatalogReader, format_profile
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import MAX_SHOP_PAGES, CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
-from coopnode.node.governance.operator_alerts import get_alerts, get_term_end_warning
+from coopnode.node.governance.operator_alerts import get_alerts, get_term_end_warning, is_losing_second_teller
 from coopnode.node.governance.views import GovernanceView
 from coopnode.node.runtime import rpc_schemas
 from coopnode.node.runtime.backups import holder
@@ -33,7 +33,7 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import PAGE, PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.state import DORMANT, CoopState
+from coopnode.protocol.governance.state import DORMANT
 
 
 def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetStatus) -> rpc_schemas.NodeStatus:
@@ -115,7 +115,7 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
             name = context.get_trading_names(tx).get_name(member_id)
             text = Message("{member} gives notice to leave on {time:datetime}.", member=name, time=time_ms)
             warnings.append(text.translate())
-    if _is_losing_second_teller(state):
+    if is_losing_second_teller(state):
         warnings.append(
             _(
                 "Soon only one member will record decisions: propose an election with "
@@ -125,13 +125,6 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
     if term_warning := get_term_end_warning(state, context.env.now_ms()):
         warnings.append(term_warning)
     return warnings
-
-
-def _is_losing_second_teller(state: CoopState) -> bool:
-    """Return whether departures will leave one teller, although an election could seat a member who is on standby."""
-    leaving = set(state.departures)
-    remaining = state.regular_candidates - leaving
-    return len(remaining) == 1 < len(state.regular_candidates) and bool(state.standby_candidates - leaving)
 
 
 def take_over_publishing(

@@ -106,10 +106,13 @@ def test_holiday_needs_nobody_to_act_and_brief_returns_stall_nothing(
         wait_minutes(net, 10)
 
 
+@pytest.mark.all_parts
 @pytest.mark.parametrize(("leaver", "is_warned"), [("anna", True), ("cora", False)])
-def test_status_warns_before_a_departure_leaves_one_teller(
+def test_status_and_dashboard_warn_before_a_departure_leaves_one_teller(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, leaver: str, *, is_warned: bool
 ) -> None:
+    from tests.support.dashboard import get_tasks  # The other tests run without the shop.
+
     def has_warning() -> bool:
         return "--elect tellers" in str(net.run_operation("bert", rpc(GetStatus))["warnings"])
 
@@ -124,6 +127,7 @@ def test_status_warns_before_a_departure_leaves_one_teller(
     assert not has_warning()
     net.run_operation(leaver, rpc(LeaveCoop))
     assert has_warning() == is_warned
+    assert any("Propose an election" in task for task in get_tasks(net["bert"].context)) == is_warned
 
 
 @pytest.mark.usefixtures("short_periods")
