@@ -61,6 +61,6 @@ async def run_shops(path: Path, **settings: Any) -> AsyncIterator[tuple[LiveClus
         await publish(anna, NAILS, "Nails, 50 mm", 250)
         await publish(anna, "H-1", "Claw hammer", 4_248)
         await publish(cleo, "S-1", "Steel nails", 999)
-        for live_node in (bert, cleo):
+        for live_node in (cleo, bert):  # in this order, or bert may agree with anna before she has cleo's listing
             await wait_until_searchable(live_node, anna)
         yield cluster, anna, bert, cleo

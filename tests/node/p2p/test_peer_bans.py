@@ -154,7 +154,7 @@ def get_items(tx: Transaction, kind: ItemKind) -> list[StoredItem]:
 
 
 async def assert_connection_alive(peer: ScriptedPeer) -> None:
-    """Wait until everything sent has been processed and assert that the connection is still open."""
+    """Assert that the connection is still open after everything sent. Heads may still wait to be processed."""
     pong_count = len(peer.get_received(PongMessage))
     await peer.send(PingMessage(7))
     await wait_until(lambda: len(peer.get_received(PongMessage)) > pong_count, "for a pong")
@@ -196,8 +196,8 @@ async def test_forging_peer_stays_connected_without_bans(
     async with connect_peer(context, anna, honest_responder(context)) as peer:
         for forge in FORGED.values():
             await peer.send(forge(context))
+        await wait_until(lambda: sum(anna.get_rejections().values()) == len(FORGED), "for each item's rejection")
         await assert_connection_alive(peer)
-    assert sum(anna.get_rejections().values()) == len(FORGED), "each item is still rejected individually"
 
 
 async def test_items_an_honest_node_may_send_cause_no_ban(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
@@ -327,6 +327,7 @@ async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> N
     with open_member_context(cluster, "bert") as context:
         async with connect_peer(context, anna, honest_responder(context)) as peer:
             await peer.send(PushMessage([stolen], [], []))
+            await wait_until(lambda: "bad_signature" in anna.get_rejections(), "for the rejection")
             await assert_connection_alive(peer)
             await wait_until(lambda: not anna.node.peer_bans._tasks, "for the verdict")
             await assert_connection_alive(peer)
