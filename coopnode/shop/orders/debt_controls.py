@@ -17,16 +17,18 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.late_movements import is_counted_later
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.payments import status as payment_status
 
 
 class DebtControlError(InvalidInputError):
-    """The action needs someone who handles payments. A bulk action skips the order, as for any invalid input."""
+    """The action needs a right to payments or prices. A bulk action skips the order, as for any invalid input."""
 
     def __init__(self, message: Message) -> None:
         super().__init__(message, code="insufficient_scope")
@@ -47,6 +49,8 @@ def checking_debt(tx: Transaction, context: NodeContext, thread_id: bytes) -> It
     excess_minor = accounts.get_excess_debt_minor(context, before)
     yield
     after = reduce_thread(load_thread(tx, thread_id)) or before
+    if _is_unpaid_handover(before, after):
+        excess_minor = 0  # The buyer's own receipt may have raised it already, and nobody has approved that.
     if accounts.get_excess_debt_minor(context, after) > excess_minor and not _is_agreed_change(before, after):
         raise DebtControlError(
             Message(
@@ -63,6 +67,18 @@ def checking_debt(tx: Transaction, context: NodeContext, thread_id: bytes) -> It
         )
     if _is_payment_backdated(context, before, after):
         raise DebtControlError(Message("Only an owner or a manager can record a payment for an earlier day."))
+
+
+def _is_unpaid_handover(before: OrderState, after: OrderState) -> bool:
+    """Return whether the seller has first let goods go that the buyer claims to have, unpaid and not on account."""
+    if not payment_status.has_buyer_goods(before) or payment_status.is_on_account(after):
+        return False
+    return after.balance_due_minor > 0 and _has_seller_handed_over(after) and not _has_seller_handed_over(before)
+
+
+def _has_seller_handed_over(order: OrderState) -> bool:
+    has_shipped = any(shipment.status is not ShipmentStatus.READY for shipment in order.shipments)
+    return has_shipped or order.status is OrderStatus.COMPLETED
 
 
 def _is_payment_backdated(context: NodeContext, before: OrderState, after: OrderState) -> bool:
@@ -105,5 +121,7 @@ def _hides_goods(tx: Transaction, context: NodeContext, before: OrderState, afte
             skus = [line["sku"] for line in lines if not is_deposit(line)]
             is_restocked = event.body.get("restock", True)
             if any(not is_restocked or load_quantity(tx, context, sku) is None for sku in skus):
+                return True
+            if any(is_counted_later(sku) for sku in skus):
                 return True
     return False

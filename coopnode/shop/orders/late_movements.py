@@ -22,7 +22,8 @@ from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.reservations import get_unpacked_milli
 from coopnode.shop.orders.tables.orders import OrderTable
 
-_is_tracking = ContextVar("is_tracking", default=False)
+_counted_later: ContextVar[frozenset[str] | None] = ContextVar("counted_later", default=None)
+"""Within `track_goods`, the SKUs whose movements it will undo."""
 
 
 @contextmanager
@@ -43,11 +44,11 @@ def track_goods(
         for sku, free_milli in before.items():
             if needed[sku]:  # The goods were there then, whatever the count has found since.
                 _correct_count(tx, context, sku, max(0, free_milli) + needed[sku], author)
-        token = _is_tracking.set(True)
+        token = _counted_later.set(frozenset(before))
         try:
             yield
         finally:
-            _is_tracking.reset(token)
+            _counted_later.reset(token)
         committed = _record_committed(tx, context, seq, author)
         for row in counts:
             if row.sku in before:
@@ -58,11 +59,16 @@ def track_goods(
             tx.stock_movements.set_occurred_at(sku, rows[0].number if rows else 0, min(at_ms, context.env.now_ms()))
 
 
+def is_counted_later(sku: str) -> bool:
+    """Return whether the current change is dated before a count of this product, and so leaves its stock as it is."""
+    return sku in (_counted_later.get() or ())
+
+
 def track_shipment(
     tx: Transaction, context: NodeContext, order: OrderState, shipped_ms: int | None
 ) -> AbstractContextManager[None]:
     """Like `track_goods`, for an event that may state when its goods left. Does nothing within that function."""
-    if not shipped_ms or _is_tracking.get():
+    if not shipped_ms or _counted_later.get() is not None:
         return nullcontext()
     skus = {line.quoted["sku"]: 0 for line in order.lines}
     return track_goods(tx, context, resolve_shipping_time(context, shipped_ms), skus)

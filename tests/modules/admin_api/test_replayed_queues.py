@@ -158,3 +158,19 @@ async def test_price_of_the_till_must_be_permitted_and_unambiguous(market: Order
         assert (await shop.json("GET /stock/flour"))["quantity"] == 50
         order = await shop.json("POST /orders", {"items": [item, item], "discount": "10%"})
         assert order["total"]["minor"] == 540
+
+
+async def test_return_that_a_count_absorbs_lowers_a_debt_only_with_the_payments_scope(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        token = await shop.add_token("till", scopes=["orders:read", "shipments:write"])
+        sale = {"items": [{"sku": "flour", "quantity": 3}], "is_handed_over": True}
+        unpaid = await shop.json("POST /orders", sale)
+        paid = await shop.json("POST /orders", sale | {"is_paid": True})
+        sold_ms = market.net["anna"].context.env.now_ms()
+        market.net.clock.tick(minutes=2)
+        await shop.json("PUT /stock/flour", {"quantity": 40, "reason": "count"})
+        market.net.clock.tick(minutes=2)
+        for order, minutes, status in ((unpaid, -60, 403), (unpaid, 1, 403), (paid, 1, 200), (unpaid, 3, 200)):
+            body = {"lines": [{"line": 0, "quantity": 1}], "occurred_at_ms": sold_ms + minutes * MINUTE_MS}
+            assert (await shop.call(f"POST /orders/{order['id']}/returns", body, token=token)).status == status
+        assert (await shop.json("GET /stock/flour"))["quantity"] == 41
