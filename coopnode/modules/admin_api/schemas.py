@@ -461,7 +461,9 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     note: Annotated[str, describe_field("The customer's wishes, for the packer and the driver.")] = ""
     account: Annotated[str, describe_field("A company whose trade account applies.")] = ""
     discount: Annotated[str, describe_field("Such as 3.00 or 10%. Needs customer_prices:write.")] = ""
-    certificate: Annotated[str, describe_field("The number of a tax exemption certificate.")] = ""
+    certificate: Annotated[
+        str, describe_field("The number of a tax exemption certificate. In the EU, needs customer_prices:write.")
+    ] = ""
     exempt_tax: Annotated[str, describe_field("The one tax that it covers.")] = ""
     is_taxable: Annotated[bool, describe_field("Charge tax although the account is exempt.")] = False
     correct_stock: Annotated[bool, describe_field("Raise the stock if it is too low. Needs stock:write.")] = False

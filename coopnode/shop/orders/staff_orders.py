@@ -13,10 +13,13 @@ from fractions import Fraction
 
 import msgspec
 
+from coopnode.common.authors import is_permitted
+from coopnode.common.country_defaults import has_eu_rules
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.common.i18n import to_date
+from coopnode.common.i18n import Message, to_date
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.money import parse_discount_input, parse_price_input
+from coopnode.common.permissions import Permission
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
@@ -284,6 +287,13 @@ def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:
     """Return the request's `exemption` field, for where the goods go. Raises InvalidInputError."""
     place = terms.tax_origin
+    # Elsewhere, taking a customer's certificate is part of a cashier's job.
+    if has_eu_rules(place.country) and not is_permitted(Permission.CUSTOMER_PRICES_WRITE):
+        raise debt_controls.DebtControlError(
+            Message(
+                "Only an owner or a manager can sell without tax. An API token needs the scope customer_prices:write."
+            )
+        )
     if (address := request.customer.shipping_address) and request.shipping_method not in ("", PICKUP_METHOD_NAME):
         place = find_origin({"country": place.country, **msgspec.to_builtins(address)})
     entered = TaxExemption(

@@ -6,8 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from coopnode.common.authors import use_permissions
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import parse_date_ms
+from coopnode.common.permissions import ROLE_PERMISSIONS, Role
 from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
 from coopnode.node.inventory.rpc_schemas import AddListing
@@ -211,6 +213,7 @@ def test_backdated_counter_sale_is_not_booked_today(texas: OrderEnvironment, is_
 
 def test_sales_list_names_the_certificate(texas: OrderEnvironment) -> None:
     items = [{"sku": "drill", "quantity": 1}]
-    run(texas, CreateOrder, items=items, certificate="320", is_paid=True, is_handed_over=True)
+    with use_permissions(ROLE_PERMISSIONS[Role.CASHIER]):
+        run(texas, CreateOrder, items=items, certificate="320", is_paid=True, is_handed_over=True)
     content = run(texas, ExportBooks, period=get_day(texas, 0)[:4], format="sales")["content"]
     assert content.count(b",US-TX exemption certificate 320") == 1

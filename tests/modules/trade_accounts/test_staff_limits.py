@@ -13,10 +13,11 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.actors import Actor
 from coopnode.node.runtime.audit_schemas import AuditChannel
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
-from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder, SubmitOrderAction
 from tests.modules.trade_accounts.staff_orders import NAME, add_customer, enter_order, get_amount
 from tests.modules.trade_accounts.trade_environment import set_terms
 from tests.support.order_environment import FLOUR, OrderEnvironment
@@ -111,3 +112,38 @@ def test_only_a_manager_backdates_a_payment(env: OrderEnvironment) -> None:
     act(env, order, "confirm_payment", Role.CASHIER, amount_minor=100, paid_ms=now_ms)
     act(env, order, "confirm_payment", Role.MANAGER, paid_ms=now_ms - DAY_MS)
     assert get_amount(env, "balance") == 0
+
+
+def test_only_a_manager_enters_a_tax_certificate_in_the_eu(env: OrderEnvironment) -> None:
+    env.net.run_operation("anna", rpc(SetProfile), profile={"name": "anna", "country": "DE"})
+    sale = {"items": [{"sku": "flour", "quantity": 4}], "certificate": "320"}
+    for request_type, arguments in ((CreateOrder, sale), (PreviewOrder, {"draft": sale})):
+        with pytest.raises(InvalidInputError, match="without tax") as refusal:
+            run_as(env, Role.CASHIER, request_type, **arguments)
+        assert refusal.value.status == 403
+    assert run_as(env, Role.MANAGER, CreateOrder, **sale)["total"]["minor"] == 935
+
+
+def test_buyers_receipt_does_not_lift_the_credit_check_of_a_pickup(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="5")
+    limit = {"max_total_minor": 1_000, "currency": "EUR", "shipping_method": "pick-up"}
+    order = env.buy(("flour", 4), payment_method="pickup", price_limit=limit)
+    act(env, order, "shipment", status="ready", lines=[[0, 1]])
+    env.send_event("bert", order, "receive")
+    for data in ({"shipment": 1, "status": "delivered"}, {"status": "delivered"}, {"status": "shipped"}):
+        with pytest.raises(InvalidInputError, match="too little credit"):
+            act(env, order, "shipment", **data)
+    act(env, order, "confirm_payment", Role.CASHIER)
+    act(env, order, "shipment", status="delivered")
+
+
+def test_only_a_manager_sells_more_at_an_expired_price(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    order = enter_order(env, is_handed_over=False)["id"]
+    env.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 500})
+    amend(env, order, 3)
+    amend(env, order, 4)
+    with pytest.raises(InvalidInputError, match="costs more now"):
+        amend(env, order, 5)
+    amend(env, order, 5, Role.MANAGER)
+    assert get_amount(env, "balance") == 1_250

@@ -15,8 +15,10 @@ from fractions import Fraction
 from itertools import zip_longest
 from typing import cast
 
+from coopnode.common.authors import is_permitted
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
@@ -50,6 +52,7 @@ from coopnode.shop.orders import automatic_texts, offers, pricing, uncollected
 from coopnode.shop.orders.amendments import drafts, removals
 from coopnode.shop.orders.amendments.removals import Quantities, RemovedGoods
 from coopnode.shop.orders.amendments.removals import get_quantities as get_quantities  # re-exported
+from coopnode.shop.orders.debt_controls import DebtControlError
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, is_physical, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
 from coopnode.shop.payments.status import is_awaiting_payment
@@ -140,7 +143,26 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
         and not (sku in numbers and _is_within_tolerance(order, numbers[sku], quantity))
     }
     can_raise_fee = bool(increases) and _costs_more_to_ship(mailbox, order, increases)
-    return _reprice(mailbox, draft, before, get_quantities(draft), can_raise=False, can_raise_fee=can_raise_fee)
+    draft = _reprice(mailbox, draft, before, get_quantities(draft), can_raise=False, can_raise_fee=can_raise_fee)
+    if not is_permitted(Permission.CUSTOMER_PRICES_WRITE):
+        _require_current_prices(order, draft, quote)
+    return draft
+
+
+def _require_current_prices(order: OrderState, draft: OrderState, quote: QuoteDraft) -> None:
+    """Raise DebtControlError if a draft sells more than was ordered, at a price below the one that is quoted today."""
+    current = {line["sku"]: line for line in quote.lines if not is_deposit(line)}
+    for before, after in zip(order.lines, draft.lines, strict=False):
+        line = current.get(after.quoted["sku"])
+        if line is None or is_deposit(after.quoted) or quote.currency != order.currency:
+            continue
+        if after.supplied <= max(before.ordered, amendments.get_max_quantity(before)):
+            continue
+        line = convert_line(line, tax_included=is_tax_included(after.quoted))
+        if _get_unit_price_minor(after.quoted) < _get_unit_price_minor(line):
+            raise DebtControlError(
+                Message("'{title}' costs more now than in this order. Sell more in a new order.", title=line["title"])
+            )
 
 
 def _costs_more_to_ship(mailbox: MessageBox, order: OrderState, increases: Quantities) -> bool:
