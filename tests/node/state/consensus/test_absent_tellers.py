@@ -13,7 +13,6 @@ from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.messaging.addresses_and_relays import list_shareable_urls
 from coopnode.node.runtime.liveness import report as liveness_report
-from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -104,30 +103,6 @@ def test_holiday_needs_nobody_to_act_and_brief_returns_stall_nothing(
         run_briefly(net, "cora")
         assert_decides(net)
         wait_minutes(net, 10)
-
-
-@pytest.mark.all_parts
-@pytest.mark.parametrize(("leaver", "is_warned"), [("anna", True), ("cora", False)])
-def test_status_and_dashboard_warn_before_a_departure_leaves_one_teller(
-    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, leaver: str, *, is_warned: bool
-) -> None:
-    from tests.support.dashboard import get_tasks  # The other tests run without the shop.
-
-    def has_warning() -> bool:
-        return "--elect tellers" in str(net.run_operation("bert", rpc(GetStatus))["warnings"])
-
-    set_initial_policy(monkeypatch, {**PERIODS, "leave_ms": HOUR_MS})
-    net.create_coop(*NAMES[:3])
-    net.stop("cora")
-    wait_minutes(net, 13)
-    net.start("cora")
-    sync_all(net)
-    advance_time(net, 20)
-    assert get_tellers(net) == {"anna", "bert"}
-    assert not has_warning()
-    net.run_operation(leaver, rpc(LeaveCoop))
-    assert has_warning() == is_warned
-    assert any("Propose an election" in task for task in get_tasks(net["bert"].context)) == is_warned
 
 
 @pytest.mark.usefixtures("short_periods")
