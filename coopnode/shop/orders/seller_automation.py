@@ -23,7 +23,7 @@ from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuoteLine, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderState, sum_by_sku
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests import blocklist, expiry, limits
@@ -473,7 +473,9 @@ def _can_honor_quote(
         return offers.claim_offer(tx, thread_id, order, context.env.now_ms())
     if context.env.now_ms() <= int(order.quote["until_ms"]):
         return True
-    current = pricing.price_request(tx, context, terms, order, lambda _: None)
+    # The quote may hold less than the request, and the buyer has approved only what it holds.
+    quoted = sum_by_sku((line.quoted["sku"], line.ordered) for line in order.lines)
+    current = pricing.price_request(tx, context, terms, order, lambda sku: quoted.get(sku, 0))
     has_same_lines = list(current.lines) == order.quote["lines"]
     return has_same_lines and list(current.shipping_methods) == order.quote["shipping_methods"]
 

@@ -61,6 +61,32 @@ def test_expired_quote_is_accepted_if_nothing_changed(order_env: OrderEnvironmen
     assert order_env.view_order("bert", order)["status"] == "accepted"
 
 
+@pytest.mark.parametrize(
+    ("left_milli", "meanwhile", "status", "flour"),
+    [
+        (0, "", "accepted", 0),
+        (2_000, "", "ordered", 2),  # An unpaid order for all that is left waits for the seller.
+        (2_000, "restock", "accepted", 2),
+        (2_000, "price rise", "quoted", 2),
+    ],
+)
+def test_short_quote_is_approved_once_after_it_has_expired(
+    order_env: OrderEnvironment, left_milli: int, meanwhile: str, status: str, flour: int
+) -> None:
+    order_env.net.run_operation("anna", rpc(AddListing), sku="rye", listing=FLOUR, quantity_milli=9_000)
+    order_env.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=left_milli)
+    order = order_env.buy(("flour", 3), ("rye", 1))
+    if meanwhile == "restock":
+        order_env.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=9_000)
+    elif meanwhile == "price rise":
+        raise_flour_price(order_env)
+    order_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
+    order_env.send_event("bert", order, "place_order")
+    details = order_env.view_order("bert", order)
+    assert details["status"] == status
+    assert sum(line["quantity"] for line in details["lines"] if line["sku"] == "flour") == flour
+
+
 def test_insufficient_stock_is_quoted_at_the_available_quantity(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=2_000)
     details = order_env.view_order("bert", order_env.buy(("flour", 3)))
