@@ -1,12 +1,13 @@
-"""The controls of a cart line on narrow screens."""
+"""The controls of the cart and the checkout."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from playwright.async_api import Page
+from playwright.async_api import Page, expect
 
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import check_layout
 from tests.shop.orders.amending import stock_shop
 from tests.support.order_environment import FLOUR, create_environment, run
@@ -36,4 +37,28 @@ async def test_unit_does_not_cover_other_controls(page: Page, tmp_path: Path) ->
             await page.set_viewport_size({"width": width, "height": 844})
             await check_layout(page, f"cart-units-{width}")
             assert await lines.evaluate_all(_COUNT_OVERLAPS_JS) == 0, width
+    market.net.close()
+
+
+async def test_corrected_postcode_restores_the_delivery_method(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    run(market, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", countries=["DE"], postcodes=["79098"])
+    async with serve_member(market.net) as shop:
+        await page.goto(f"{shop.url}/listing/{market.net['anna'].member_id.hex()}/flour")
+        await page.get_by_role("button", name="Add to cart").first.click()
+        await page.goto(f"{shop.url}/cart/checkout")
+        await page.select_option("[name=shipping_country]", "DE")
+        fields = {"name": "Gil", "email": "gil@example.org", "shipping_street": "Ring 1", "shipping_city": "Freiburg"}
+        for name, value in fields.items():
+            await page.fill(f"[name={name}]", value)
+        parcel = page.get_by_role("radio", name="parcel")
+        await page.fill("[name=shipping_postcode]", "79089")
+        await page.keyboard.press("Tab")
+        await expect(parcel).to_have_count(0)
+
+        # Pressing the button straight from the field aborts the update, which this keeps in flight until then.
+        await page.route("**/cart/checkout", lambda _route: None, times=1)
+        await page.fill("[name=shipping_postcode]", "79098")
+        await page.click("#place-order", delay=100)
+        await expect(parcel).to_be_checked()
     market.net.close()

@@ -146,7 +146,8 @@ async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: Runnin
     assert "now €8.10 instead of €3.20" in page.text
     form |= hidden_fields(page)
     abroad = await expect_review(guest, form | {"shipping_country": "AT"})
-    assert "no longer offers your delivery method" in abroad.text
+    assert "outside the delivery area" in abroad.text.partition("Contact")[0]
+    assert "no longer offers" not in abroad.text
     assert (await guest.post(PATH, form)).status == 303
     assert await list_totals(shop) == [810]
 

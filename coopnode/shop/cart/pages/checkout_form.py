@@ -211,8 +211,7 @@ def list_changes(
         if order.collector != before.collector or (
             not (order.collector or order.stops) and order.shipping_method != chosen
         ):
-            text = Message("{name} no longer offers your delivery method for this order.", name=partner.name)
-            changes.append(text)
+            changes.append(_describe_missing_method(review, order.member, partner.name))
         if compare_totals and (change := _describe_new_terms(review, form, before, order)):
             changes.append(change)
         if form.get(f"legal_{order.member}", "") != partner.legal_version:
@@ -314,6 +313,18 @@ def _describe_new_terms(
     )
 
 
+def _describe_missing_method(review: CheckoutReview, member: str, name: str) -> Message:
+    if any(
+        part.offers_shipping and not part.collector and all(method.kind == "pickup" for method in part.shipping_methods)
+        for part in review.seller_carts
+        if part.member == member
+    ):
+        return Message(
+            "{name} cannot ship this order. It may be below the minimum order or outside the delivery area.", name=name
+        )
+    return Message("{name} no longer offers your delivery method for this order.", name=name)
+
+
 def _describe_missing_days(review: CheckoutReview) -> Iterator[Message]:
     missing = {
         part.member: part.member_name
@@ -339,7 +350,7 @@ def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInp
         if not (part.shipping_methods or part.needs_quote) and any(
             line.quantity and (part.member, line.sku) in quantities for line in part.lines
         ):
-            yield Message("{name} no longer offers your delivery method for this order.", name=part.member_name)
+            yield _describe_missing_method(review, part.member, part.member_name)
         for line in () if part.needs_quote else part.lines:
             if line.quantity >= quantities.get((part.member, line.sku), 0) or not line.unavailable_reason:
                 continue

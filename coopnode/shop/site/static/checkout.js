@@ -4,8 +4,10 @@
 const checkoutForm = document.querySelector("form[data-checkout]");
 const orderButton = document.getElementById("place-order");
 let pendingUpdate = new AbortController();
+let isOutdated = false;
 
 async function updateCheckout() {
+  isOutdated = true;
   pendingUpdate.abort();
   const { signal } = (pendingUpdate = new AbortController());
   const body = new URLSearchParams(new FormData(checkoutForm));
@@ -20,6 +22,7 @@ async function updateCheckout() {
 }
 
 function showUpdate(page) {
+  isOutdated = false;
   const focusedId = document.activeElement.id;
   const payments = [...checkoutForm.querySelectorAll("#payment :checked")];
   for (const part of checkoutForm.querySelectorAll("[data-live]")) {
@@ -47,6 +50,8 @@ checkoutForm.addEventListener("change", ({ target }) => {
 // The total must not change between pressing the button and releasing it.
 orderButton.addEventListener("pointerdown", () => setTimeout(() => pendingUpdate.abort()));
 checkoutForm.addEventListener("submit", () => pendingUpdate.abort());
+// If the browser refuses to submit, nothing else would make up for the aborted update.
+checkoutForm.addEventListener("invalid", () => isOutdated && pendingUpdate.signal.aborted && updateCheckout(), true);
 
 // Keep what the buyer has typed, in this tab only, while they go back to the cart.
 const draftKey = `checkout ${checkoutForm.action}`;
