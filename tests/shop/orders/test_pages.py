@@ -222,6 +222,10 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
     assert "You originally agreed to €18.00" in page.text
+    guest.cookies[get_orders_cookie_name(shop.node.context.member_id)] = order_path.removeprefix("/order/")
+    listed = (await guest.page("/account")).text
+    assert "awaiting your approval" in listed
+    assert "€2.70" not in listed, "the total depends on a choice that is still open"
     assert "Available from other sellers: Corner Shop" in page.text
     quote_form = hidden_fields(page) | {"action": "place_order"}
     shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "shipping_method"]
@@ -234,6 +238,8 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     ).status == 400, "unknown quote"
     assert (await guest.post(order_path, quote_form | {"shipping_method": shipping_options[0]})).status == 303
     assert "accepted" in (await guest.page(order_path)).text
+    await seller_action(shop, "confirm_payment")
+    assert "3 × " in (await guest.page(order_path)).text.partition("To cancel only some")[2]
 
 
 @pytest.mark.parametrize(
