@@ -1,4 +1,4 @@
-"""Order rules for amendments: the one event that adds, substitutes, reweighs, reprices or discounts goods.
+"""Order rules for amendments: the one event that adds, substitutes, reweighs, reprices, discounts or exempts goods.
 
 An amendment applies at once if the buyer's order already covers it, and otherwise waits for their consent.
 See protocol/spec/orders.md, section 5.1.
@@ -13,10 +13,11 @@ from typing import Final
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_ORDER_LINES
-from coopnode.protocol.orders.bodies import EventBody, LinePrice
+from coopnode.protocol.orders.bodies import EventBody, LinePrice, omit_fields, select_fields
+from coopnode.protocol.orders.events import LINE_TAX_FIELDS
 from coopnode.protocol.orders.models import OrderAmendment, OrderLine, OrderState, replace_price
 from coopnode.protocol.orders.quantities import check_deposits
-from coopnode.protocol.orders.totals import BP_SCALE, compute_line_amount, is_deposit, is_tax_included
+from coopnode.protocol.orders.totals import BP_SCALE, compute_line_amount, compute_total, is_deposit, is_tax_included
 
 DISCOUNT_AMOUNT_FIELDS: Final = ("allowance_minor", "markdown_minor")
 
@@ -24,7 +25,9 @@ DISCOUNT_AMOUNT_FIELDS: Final = ("allowance_minor", "markdown_minor")
 def apply_amendment(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
     """Apply an `amend` event, which replaces any pending one. Raises ProtocolError."""
     amended = _check_total(preview_amendment(order, body), body)
-    if needs_consent(order, amended):
+    if changes_tax(body):
+        _check_tax_change(order, amended)
+    elif needs_consent(order, amended):
         return replace(order, pending_amendment=OrderAmendment(message_id, body))
     return amended
 
@@ -55,8 +58,14 @@ def preview_amendment(order: OrderState, body: EventBody) -> OrderState:
     changes = body.get("changes", ())
     additions = body.get("additions", ())
     numbers = {change["line"] for change in changes}
-    if len(numbers) < len(changes) or any(n >= len(lines) or is_deposit(lines[n].quoted) for n in numbers):
+    if (
+        len(numbers) < len(changes)
+        or any(number >= len(lines) for number in numbers)
+        or any(is_deposit(lines[change["line"]].quoted) and "tax" not in change for change in changes)
+    ):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a changed line is unknown, repeated or a deposit")
+    if changes_tax(body) and (additions or any("quantity" in change for change in changes)):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a change of tax cannot also change the goods")
     if len(lines) + len(additions) > MAX_ORDER_LINES:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an order can have at most {MAX_ORDER_LINES} lines")
     check_deposits(additions)
@@ -64,6 +73,9 @@ def preview_amendment(order: OrderState, body: EventBody) -> OrderState:
         number = change["line"]
         if "price" in change:
             lines[number] = replace(lines[number], quoted=replace_price(lines[number].quoted, change["price"]))
+        if "tax" in change:
+            untaxed = omit_fields(lines[number].quoted, *LINE_TAX_FIELDS)
+            lines[number] = replace(lines[number], quoted=untaxed | select_fields(change["tax"], *LINE_TAX_FIELDS))
         if "quantity" in change:
             has_deposit = number + 1 < len(lines) and is_deposit(lines[number + 1].quoted)
             for index in range(number, number + 1 + has_deposit):
@@ -75,6 +87,11 @@ def preview_amendment(order: OrderState, body: EventBody) -> OrderState:
     if (fee := body.get("shipping")) is not None:
         method = {**(method or {}), "fee_minor": fee["fee_minor"], "tax_included": is_tax_included(fee)}
     return replace(order, lines=tuple(lines), shipping_method=method, pending_amendment=None)
+
+
+def changes_tax(body: EventBody) -> bool:
+    """Return whether an amendment replaces the tax of a line. Such an amendment never waits for consent."""
+    return any("tax" in change for change in body.get("changes", ()))
 
 
 def needs_consent(order: OrderState, amended: OrderState) -> bool:
@@ -123,6 +140,21 @@ def is_price_raised(before: LinePrice, after: LinePrice) -> bool:
     old_allowance, new_allowance = (decode_decimal(line.get("allowance_minor", 0)) for line in (before, after))
     old_markdown, new_markdown = (decode_decimal(line.get("markdown_minor", 0)) for line in (before, after))
     return new_price > old_price or new_allowance < old_allowance or new_markdown < old_markdown
+
+
+def _check_tax_change(order: OrderState, amended: OrderState) -> None:
+    # A credit note takes its tax from the order's lines, so it has to come first.
+    if any(invoice.open_items or invoice.open_shipping for invoice in order.invoices):
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "all invoices must be credited before the tax changes")
+    is_line_raised = any(
+        _price_alone(after) > _price_alone(before) for before, after in zip(order.lines, amended.lines, strict=True)
+    )
+    if is_line_raised or amended.total.total_minor > order.total.total_minor:
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "a change of tax cannot raise what the buyer pays")
+
+
+def _price_alone(line: OrderLine) -> int:
+    return compute_total([(line.quoted, line.supplied)]).total_minor
 
 
 def _set_quantity(line: OrderLine, quantity: Quantity) -> OrderLine:

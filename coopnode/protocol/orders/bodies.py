@@ -65,11 +65,13 @@ class QuoteLine(LinePrice, TaxFields, total=False):
 
 
 class LineChange(TypedDict, total=False):
-    """An amendment's new price or quantity for one line."""
+    """An amendment's new price, quantity or tax for one line."""
 
     line: int
     price: LinePrice
     quantity: int | str
+    tax: QuoteLine
+    """Only its LINE_TAX_FIELDS count."""
 
 
 class LineTax(TaxFields, total=False):

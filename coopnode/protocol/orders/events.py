@@ -75,7 +75,7 @@ class OrderEventKind(StrEnum):
     ACCEPT = "accept"
     REJECT = "reject"
     AMEND = "amend"
-    """Changes quantities, prices or the shipping fee, or adds lines. May wait for the buyer's consent."""
+    """Changes quantities, prices, taxes or the shipping fee, or adds lines. May wait for the buyer's consent."""
     SHIPMENT = "shipment"
     RECEIVE_RETURN = "receive_return"
     INVOICE = "invoice"
@@ -226,11 +226,18 @@ _PRICE_DETAILS = {
     "tier_quantity": _COUNT,  # minimum quantity of the applied price tier
 }
 PRICE_FIELDS = frozenset({"unit_price_minor", *_PRICE_DETAILS})
-"""The fields of a line that an amendment can replace."""
+"""The fields of a line that an amendment's `price` replaces."""
+_LINE_TAX = {
+    **_TAX_FIELDS,
+    "tax_included": validation.boolean,
+    "taxes": validation.array(_NAMED_TAX, 1, MAX_LINE_TAXES),
+}
+LINE_TAX_FIELDS = frozenset(_LINE_TAX)
+"""The fields of a line that an amendment's `tax` replaces."""
 QUOTED_LINE = _map_schema(
     {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "quantity": _QUANTITY, "unit_price_minor": _UNIT_PRICE},
     {
-        **_TAX_FIELDS,
+        **_LINE_TAX,
         **_PRICE_DETAILS,
         "base_quantity": _COUNT,  # the number of units that the prices refer to
         "commission_bp": _BP,  # paid by the seller to the storefront in `commission`
@@ -238,8 +245,6 @@ QUOTED_LINE = _map_schema(
         "fulfillment": validation.one_of(*records.FULFILLMENT_KINDS),
         "gtin": validation.text(8, 14),
         "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
-        "tax_included": validation.boolean,
-        "taxes": validation.array(_NAMED_TAX, 1, MAX_LINE_TAXES),
         "unit": validation.text(2, 3),
         "unshipped": validation.boolean,  # takes no share of the shipping fee
         "weight_g": _GRAMS,
@@ -251,6 +256,7 @@ _LINE_CHANGE = _map_schema(
     {
         "price": _map_schema({"unit_price_minor": _UNIT_PRICE}, _PRICE_DETAILS),
         "quantity": _QUANTITY_OR_ZERO,  # to be supplied in all, including what has shipped
+        "tax": _map_schema({}, _LINE_TAX),
     },
 )
 SHIPPING_METHOD = _map_schema(

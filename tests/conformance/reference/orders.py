@@ -89,13 +89,18 @@ PRICE_DETAILS = {
     "list_price_minor": UNIT_PRICE,
     "tier_quantity": integer(1, 10**9),
 }
-CHANGE = open_map(
-    {"line": integer(0, 999)},
-    {"price": open_map({"unit_price_minor": UNIT_PRICE}, PRICE_DETAILS), "quantity": decimal(0, 10**9, 3)},
-)
 NAMED_TAX = open_map(
     {"place": text_field(2, 6), "tax_bp": decimal(0, 10000, 2)},
     {"combined": boolean, "exempts_shipping": boolean, "name": SHORT_TEXT},
+)
+LINE_TAX = {**TAX_FIELDS, "tax_included": boolean, "taxes": array_of(1, 8, NAMED_TAX)}
+CHANGE = open_map(
+    {"line": integer(0, 999)},
+    {
+        "price": open_map({"unit_price_minor": UNIT_PRICE}, PRICE_DETAILS),
+        "quantity": decimal(0, 10**9, 3),
+        "tax": open_map({}, LINE_TAX),
+    },
 )
 LINE = open_map(
     {"sku": SKU, "title": text_field(1, 500), "quantity": QUANTITY, "unit_price_minor": UNIT_PRICE},
@@ -684,7 +689,10 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
     method = order["shipping_method"]
     numbers = [change["line"] for change in body.get("changes", [])]
     require(len(set(numbers)) == len(numbers) and len(lines) + len(additions) <= 1000, "out_of_range")
-    require(all(n < len(lines) and not lines[n]["quoted"].get("deposit") for n in numbers), "out_of_range")
+    retaxed = {change["line"] for change in body.get("changes", []) if "tax" in change}
+    require(all(n < len(lines) for n in numbers), "out_of_range")
+    require(all(n in retaxed or not lines[n]["quoted"].get("deposit") for n in numbers), "out_of_range")
+    require(not retaxed or not (additions or any("quantity" in change for change in body["changes"])), "out_of_range")
     check_deposits(additions)
     needs_consent = bool(additions)
     for change in body.get("changes", []):
@@ -695,6 +703,9 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
             is_lowered = new[1] < old[1] or new[2] < old[2]
             needs_consent |= new[0] > old[0] or (is_lowered and not keeps_fixed_discount(order, change))
             line["quoted"] = with_terms(line["quoted"], new)
+        if "tax" in change:
+            kept = {name: value for name, value in line["quoted"].items() if name not in LINE_TAX}
+            line["quoted"] = kept | {name: value for name, value in change["tax"].items() if name in LINE_TAX}
         quantity = Fraction(change.get("quantity", line["accepted"] - line["canceled"]))
         if quantity == line["accepted"] - line["canceled"]:
             continue
@@ -715,8 +726,22 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
     return needs_consent or body["total_minor"] > with_old_fee
 
 
+def list_costs(order: Order) -> list[Any]:
+    """Return the order total, and the total of each line by itself."""
+    items = [(line["quoted"], line["accepted"] - line["canceled"]) for line in order["lines"]]
+    return [grand_total(order_totals(order)), *(grand_total(compute_totals([item], None, [])) for item in items)]
+
+
 def do_amend(order: Order, body: dict[str, Any], message_id: bytes) -> None:
-    if amend_order(deep_copy(order), body, is_agreed=False):
+    amended = deep_copy(order)
+    needs_consent = amend_order(amended, body, is_agreed=False)
+    if any("tax" in change for change in body.get("changes", [])):
+        require(not any(item["open"] or item["fee"] for item in order["invoices"]), "limit_exceeded")
+        require(
+            all(new <= old for old, new in zip(list_costs(order), list_costs(amended), strict=True)), "limit_exceeded"
+        )
+        needs_consent = False
+    if needs_consent:
         order["pending"] = (message_id, body)
     else:
         amend_order(order, body, is_agreed=False)

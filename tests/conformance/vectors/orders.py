@@ -188,7 +188,29 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
 
     fee = accepted.from_seller("amend", shipping={"fee_minor": 591}, total_minor=3_041)
     unknown = accepted.from_seller("amend", changes=[{"line": 2, "quantity": 1}], total_minor=0)
+    exempt = {"changes": [{"line": 1, "tax": {"tax_category": "E", "tax_included": False}}]}
+    voided = invoiced.from_seller(
+        "credit_note", number="G1", invoice="R1", lines=[[0, 6], [1, 2]], includes_shipping=True, **issued
+    )
+    exempted = voided.from_seller("amend", **exempt, total_minor=2_888).from_seller("invoice", number="R2", **issued)
+    raised = [
+        {"line": 0, "price": {"unit_price_minor": 100}},
+        {"line": 1, "tax": {"tax_bp": 2_000, "tax_included": False}},
+    ]
     return [
+        ("exempted", "voided, amended and invoiced again", exempted, "ok"),
+        (
+            "invoiced tax changed",
+            "not voided",
+            invoiced.from_seller("amend", **exempt, total_minor=2_888),
+            "limit_exceeded",
+        ),
+        (
+            "tax raised",
+            "although the total falls",
+            accepted.from_seller("amend", changes=raised, total_minor=2_148),
+            "limit_exceeded",
+        ),
         ("discounted", "applies at once", accepted.from_seller("amend", **discount, total_minor=2_740), "ok"),
         ("reweighed", "at the limit of the tolerance", weigh(cheese, "0.385", 959), "ok"),
         ("reweighed twice", "the tolerance does not compound", weigh(weigh(cheese, "0.385", 959), "0.386", 961), "ok"),

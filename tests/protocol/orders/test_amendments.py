@@ -109,6 +109,12 @@ def test_consent_applies_only_to_the_pending_amendment(
         ({"changes": [{"line": 3}]}, RejectionReason.OUT_OF_RANGE),
         ({"changes": [{"line": 1, "quantity": 1}]}, RejectionReason.OUT_OF_RANGE),
         ({"changes": [DISCOUNT, DISCOUNT]}, RejectionReason.OUT_OF_RANGE),
+        ({"changes": [{"line": 0, "quantity": 1, "tax": {}}]}, RejectionReason.OUT_OF_RANGE),
+        ({"changes": [{"line": 0, "tax": {}}], "additions": [CHEESE]}, RejectionReason.OUT_OF_RANGE),
+        (
+            {"changes": [{"line": 0, "tax": {}}], "shipping": {"fee_minor": 1}, "total_minor": 3_303},
+            RejectionReason.LIMIT_EXCEEDED,
+        ),
         ({"additions": [DEPOSIT]}, RejectionReason.OUT_OF_RANGE),
         ({"additions": [CHEESE] * 998}, RejectionReason.OUT_OF_RANGE),
         ({"changes": [{"line": 0, "quantity": 0}]}, RejectionReason.LIMIT_EXCEEDED),
@@ -143,3 +149,15 @@ def test_new_price_and_fee_are_credited_and_invoiced_again(harness: OrderHarness
     outdated = invoices.list_invoices_to_credit(harness.order)
     assert [issue(harness, "credit_note", invoice=invoice.number) for invoice in outdated] == [2_380, 595]
     assert issue(harness, "invoice") == 2_400
+
+
+def test_tax_changes_only_while_nothing_is_invoiced(harness: OrderHarness) -> None:
+    exempt = {"tax_category": "E", "tax_included": False, "sku": "ignored"}
+    changes = [{"line": n, "price": {"unit_price_minor": net}, "tax": exempt} for n, net in enumerate((1_000, 21))]
+    assert issue(harness, "invoice") == 3_302
+    number = harness.order.invoices[0].number
+    assert harness.send(SELLER, "amend", changes=changes, total_minor=2_914) is RejectionReason.LIMIT_EXCEEDED
+    assert issue(harness, "credit_note", invoice=number, lines=[[0, 2], [2, "0.35"]]) == 3_302
+    amend(harness, *changes)
+    assert issue(harness, "invoice") == 2_914
+    assert (harness.order.total.tax_minor, harness.order.lines[0].quoted["sku"]) == (57, "pan")

@@ -185,6 +185,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
                 "line": 0,
                 "price": {"unit_price_minor": 1, "allowance_minor": 1, "allowance_reason": "Wet", "markdown_minor": 1},
                 "quantity": 0,
+                "tax": {"tax_bp": 0, "tax_included": False},
             }
         ],
         "reason": "Wet",
