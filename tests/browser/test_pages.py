@@ -224,6 +224,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-pick": "/admin/orders/pick-list",
         "own-replies": "/admin/orders/replies",
         "admin-invoice-settings": "/admin/invoice-settings",
+        "order-exemption": f"/admin/orders/{order}/exemption",
         "invoice-form": f"/admin/orders/{order}/new-invoice",
         "invoice": f"/admin/orders/{order}/invoice/{invoice}",
         "own-lists": "/admin/shopping-lists",

@@ -210,6 +210,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.reopen": {},
     "invoice.check": {"order": ""},
     "invoice.issue": {"order": "", "data": {}, "billing": {"address": {"city": "x"}, "vat_id": ""}, "taxes": []},
+    "invoice.exempt": {"order": "", "certificate": "", "exempt_tax": "", "skus": [""]},
     "invoice.void": {"order": "", "invoice": "", "text": ""},
     "order.mark_read": {"order": "", "side": ""},
     "order.show": {"order": "", "side": ""},

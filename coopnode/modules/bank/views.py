@@ -9,6 +9,7 @@ from functools import cached_property
 from msgspec import Struct
 from msgspec.structs import replace
 
+from coopnode.common.country_defaults import has_eu_rules
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.bank import recovery, service, short_payments
@@ -21,6 +22,7 @@ from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, RECEIVABLE_SIDES, OrderFilter, OrderRow, OrderTable
@@ -33,6 +35,10 @@ MAX_CANDIDATES = 1_000
 _REFERENCE_FRAGMENT_CHARS = 6
 """One typo leaves at least this many consecutive characters of a reference intact."""
 _WITHHELD_TAX = Message(
+    "Exactly the tax is missing, and a discount leaves most of it due. "
+    "If the customer is exempt, enter their certificate on the order under Tax exemption."
+)
+_WITHHELD_VAT = Message(
     "Exactly the tax is missing, and a discount leaves most of it due. "
     "If the customer is exempt, record a return and enter the order again without tax."
 )
@@ -97,6 +103,8 @@ class TransactionViewBuilder:
         self._mailbox = mailbox
         self.invoices = InvoiceIndex(mailbox)
         self._catalog = CatalogReader(mailbox.tx, mailbox.context)
+        is_in_eu = has_eu_rules(get_shop_country(mailbox.tx, mailbox.context))
+        self._withheld_tax = _WITHHELD_VAT if is_in_eu else _WITHHELD_TAX
 
     def build(self, row: BankTransactionRow) -> BankTransactionView:
         """Return a transaction's view."""
@@ -125,7 +133,7 @@ class TransactionViewBuilder:
             else None,
             restore_warning=recovery.get_restore_warning(self._mailbox.tx, row) if needs_review else None,
             offsets=[self._suggest_offset(*offset) for offset in short.offsets.items()] if short else [],
-            shortfall_warning=_WITHHELD_TAX if short and short.discounts and short.is_tax_withheld else None,
+            shortfall_warning=self._withheld_tax if short and short.discounts and short.is_tax_withheld else None,
         )
 
     def _suggest_offset(self, thread_id: bytes, amount_minor: int) -> OrderSuggestion:

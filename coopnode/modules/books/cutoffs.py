@@ -22,7 +22,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, get_price, replace_price
 from coopnode.protocol.orders.reducer import OrderTransition, iter_transitions
-from coopnode.protocol.orders.totals import compute_total
+from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate
 from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry, add_up
 from coopnode.shop.ledger.periods import get_month, get_month_end
 from coopnode.shop.payments import status
@@ -111,14 +111,19 @@ class _OrderValuation:
         return to_date(tax_dates.get_correction_ms(self._order, event), self._zone)
 
     def _list_charges(self, state: OrderState, supplied: Sequence[Quantity]) -> list[LedgerEntry]:
-        """Return one charge for each tax, at the prices and with the returns of an earlier state."""
+        """Return one charge for each tax, at the prices and taxes and with the returns of an earlier state."""
         items = []
+        basis = self._order.tax_basis
         for line, final, quantity in zip(state.lines, self._order.lines, supplied, strict=False):
+            quoted = line.quoted
+            if get_tax_rate(quoted).category is TaxCategory.UNKNOWN:  # An invoice may have stated the tax only later.
+                quoted = replace_price(final.quoted, get_price(quoted))
+            elif get_tax_rate(quoted) != get_tax_rate(final.quoted):
+                basis = state.tax_basis
             counted = max(quantity - line.returned, line.invoiced if self._by_invoice else 0)
             if billable := min(counted, state.get_billable_quantity(line)):
-                # An invoice may have stated the tax only later.
-                items.append((replace_price(final.quoted, get_price(line.quoted)), billable))
+                items.append((quoted, billable))
         has_begun = any(supplied) or (self._by_invoice and state.is_shipping_invoiced)
         shipping = state.shipping_method if state.has_shipping_fee and has_begun else None
-        total = compute_total(items, shipping, basis=self._order.tax_basis)
+        total = compute_total(items, shipping, basis=basis)
         return [entry for _, entry in iter_subtotals(self._order, total, self._base, self._base.country)]

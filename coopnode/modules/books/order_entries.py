@@ -152,7 +152,10 @@ def _split_by_country(order: OrderState, total: OrderTotal) -> Iterator[tuple[st
     """Yield the subtotals with the quote's `tax_country`, or with "" for services and collected goods."""
     country = (order.quote or {}).get("tax_country", "")
     local = (SERVICE,) if (order.shipping_method or {}).get("kind") == ShippingKind.SHIP else (SERVICE, None)
-    rates = {get_tax_rate(line.quoted) for line in order.lines if line.quoted.get("fulfillment") not in local}
+    # An amendment may since have replaced the tax under which a document was issued.
+    quoted_lines = [*(order.quote or {}).get("lines", ()), *(line.quoted for line in order.lines)]
+    quoted_lines += (line.quoted for line in total.lines)
+    rates = {get_tax_rate(quoted) for quoted in quoted_lines if quoted.get("fulfillment") not in local}
     for part in total.subtotals:
         if part.parts:
             yield part.parts[0].tax.place[:2], part

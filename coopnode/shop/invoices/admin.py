@@ -18,6 +18,7 @@ from coopnode.shop.invoices.bank_accounts import ACCOUNT_FIELDS, AccountNumbers
 from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.invoices.rpc_schemas import (
     CheckInvoice,
+    ExemptOrder,
     ExportOrderDocument,
     GetInvoiceSettings,
     IssueInvoice,
@@ -91,6 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_document(admin.node, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER)
 
     yield from _create_invoice_form_routes(admin)
+    yield from _create_exemption_routes(admin)
     page = AdminPage(admin, PATH, "admin/invoice_settings.html", load, inputs=SetInvoiceSettings)
     yield page.route(GetInvoiceSettings)
     yield page.form("", save_settings, SetInvoiceSettings)
@@ -119,6 +121,23 @@ def _create_invoice_form_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, "/admin/orders/{order}/new-invoice", "admin/invoice_form.html", load)
     yield page.route(CheckInvoice)
     yield page.action("", IssueInvoice, ORDER_UPDATED, _parse_invoice, to=SALE_URL)
+
+
+def _create_exemption_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+
+    async def load(request: web.Request, _form: Form) -> PageValues:
+        """Ask for a late exemption certificate, and for the products that it covers."""
+        order = await admin.execute(request, GetOrder(request.match_info["order"], OrderSide.SELLER))
+        titles = {line.sku: line.title for line in order.lines if line.tax_bp and line.supplied and not line.is_deposit}
+        return {"order": order, "titles": titles}
+
+    def parse(form: Form) -> ExemptOrder:
+        skus = form.get("skus", "").splitlines()
+        return ExemptOrder(form["order"], form.get("certificate", ""), form.get("exempt_tax", ""), skus)
+
+    page = AdminPage(admin, "/admin/orders/{order}/exemption", "admin/order_exemption.html", load)
+    yield page.route(ExemptOrder)
+    yield page.action("", ExemptOrder, ORDER_UPDATED, parse, to=SALE_URL)
 
 
 def _parse_invoice(form: Form) -> IssueInvoice:

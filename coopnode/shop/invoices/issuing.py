@@ -23,6 +23,7 @@ from coopnode.protocol.limits import MAX_PRIVATE_BYTES
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.amendments import changes_tax
 from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.invoices import EMPTY_DOCUMENT
@@ -54,6 +55,7 @@ from coopnode.shop.payments.status import (
     is_counter_sale,
     is_invoiced_monthly,
     is_paid_in_person,
+    iter_events,
 )
 
 DEFAULT_PREFIX = "INV-"
@@ -329,7 +331,7 @@ def get_uninvoiced_fields(order: OrderState, *, with_voided: bool = False) -> Js
     *with_voided* also invoices what credit notes have taken back without a return.
     """
     # Nothing is invoiced again at the same price: the seller may have credited it on purpose.
-    earlier = () if with_voided else order.invoices
+    earlier = [] if with_voided else _list_invoices_at_current_tax(order)
     remaining = [line.fulfilled - (line.returned + line.invoiced if with_voided else 0) for line in order.lines]
     for invoice in earlier:
         for (number, quantity), priced in zip(invoice.lines, invoice.total.lines, strict=True):
@@ -344,6 +346,18 @@ def get_uninvoiced_fields(order: OrderState, *, with_voided: bool = False) -> Js
         return {"lines": rows, "includes_shipping": includes_shipping}
     is_only_fee_left = includes_shipping and not any(line.uninvoiced for line in order.lines)
     return {"includes_shipping": True} if is_only_fee_left else None
+
+
+def _list_invoices_at_current_tax(order: OrderState) -> list[OrderInvoice]:
+    """Return the invoices since the last change of tax, for which all earlier ones were voided."""
+    count = 0
+    voided = 0
+    for event in iter_events(order, OrderEventKind.INVOICE, OrderEventKind.AMEND):
+        if event.kind is OrderEventKind.INVOICE:
+            count += 1
+        elif changes_tax(event.body):
+            voided = count
+    return list(order.invoices[voided:])
 
 
 def _get_default_fields(

@@ -19,7 +19,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.reducer import validate_event
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.invoices import archive, builder, files, issuing, parties, peppol, requirements
+from coopnode.shop.invoices import archive, builder, files, issuing, late_exemptions, parties, peppol, requirements
 from coopnode.shop.invoices import rpc_schemas as schemas
 from coopnode.shop.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
 from coopnode.shop.invoices.settings import (
@@ -122,6 +122,14 @@ def void_invoice(tx: Transaction, context: NodeContext, request: schemas.VoidInv
     if request.text:
         fields["text"] = request.text
     order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def exempt_order(tx: Transaction, context: NodeContext, request: schemas.ExemptOrder) -> OrderView:
+    """Apply an exemption certificate to an accepted order."""
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
+    late_exemptions.apply_certificate(mailbox, thread_id, request)
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
@@ -232,5 +240,6 @@ OPERATIONS = (
     query(schemas.CheckInvoice, check_invoice),
     mutation(schemas.IssueInvoice, issue_invoice),
     mutation(schemas.VoidInvoice, void_invoice),
+    mutation(schemas.ExemptOrder, exempt_order),
     query(schemas.ExportOrderDocument, export_document),
 )

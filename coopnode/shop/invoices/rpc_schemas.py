@@ -235,3 +235,19 @@ class VoidInvoice(RpcRequest[OrderView], tag="invoice.void"):
     order: str
     invoice: str = ""
     text: str = ""
+
+
+class ExemptOrder(RpcRequest[OrderView], tag="invoice.exempt"):
+    """Take the tax off a sale whose exemption certificate came late. Its invoices are voided and issued again."""
+
+    permission = Permission.INVOICES_WRITE
+    order: str
+    certificate: str
+    exempt_tax: str = ""
+    """The name of the one tax that the certificate covers, such as PST. Empty for all of its state."""
+    skus: list[str] | None = None
+    """The products that it covers. None for all."""
+
+    def list_permissions(self) -> list[Permission]:
+        """Changing what the customer pays needs a further permission."""
+        return [self.permission, Permission.CUSTOMER_PRICES_WRITE]

@@ -115,11 +115,15 @@ def apply_tax_to_quote(
     return replace(collected, shipping_methods=collected.shipping_methods[count:])
 
 
+def knows_named_taxes(order: OrderState) -> bool:
+    """Return whether the buyer's node is this one, or was newer than version 0.3 when it ordered."""
+    is_own_site = get_party_member_id(order.buyer) == get_party_member_id(order.seller)
+    return is_own_site or (order.request or {}).get("named_taxes", False)
+
+
 def is_readable_by_buyer(order: OrderState, lines: Iterable[QuoteLine], methods: Iterable[QuotedShipping]) -> bool:
     """Return whether the buyer's node computes the same totals. Version 0.3 knows only one tax for each line."""
-    if (order.request or {}).get("named_taxes") or get_party_member_id(order.buyer) == get_party_member_id(
-        order.seller
-    ):
+    if knows_named_taxes(order):
         return True
     return not needs_named_taxes(lines, has_shipping_fee=any(method["kind"] == ShippingKind.SHIP for method in methods))
 

@@ -111,7 +111,8 @@ def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails
     if "tax_category" in own:  # exempt (Articles 132 to 137) or no supply at all (Article 2), for any buyer
         return select_fields(fields, "taxes") | own
     if situation.exemptions and fields.get("tax_bp"):
-        fields = _apply_exemptions(situation, listing, fields)
+        valid = [exemption for exemption in situation.exemptions if situation.table.now_ms < exemption.until_ms]
+        fields = apply_exemptions(valid, _list_taxes(situation, listing, fields), fields)
     return _decide_for_deposit(situation, listing, fields) if is_deposit(line) and fields.get("tax_bp") else fields
 
 
@@ -151,11 +152,11 @@ def _decide_for_deposit(situation: TaxSituation, listing: ListingDetails, goods:
     return fields | {"taxes": taxes} if "taxes" in goods else fields
 
 
-def _apply_exemptions(situation: TaxSituation, listing: ListingDetails, fields: QuoteLine) -> QuoteLine:
-    valid = [exemption for exemption in situation.exemptions if situation.table.now_ms < exemption.until_ms]
+def apply_exemptions(valid: Sequence[TaxExemption], due: Sequence[NamedTaxFields], fields: QuoteLine) -> QuoteLine:
+    """Return a line's tax fields, which stand for the taxes *due*, without those that a certificate covers."""
     taxes: list[NamedTaxFields] = []
     reasons = []
-    for tax in _list_taxes(situation, listing, fields):
+    for tax in due:
         exemption = next((row for row in valid if row.covers(tax["place"], tax.get("name", ""))), None)
         taxes.append(tax | {"tax_bp": 0} if exemption else tax)
         if exemption:

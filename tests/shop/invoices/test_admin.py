@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ import pytest
 
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from tests.shop.invoices import en16931_rules
 from tests.shop.invoices.invoiced_orders import (
     CUSTOMER,
@@ -252,3 +254,13 @@ async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
     address = {"billing_street": "Elm 3", "billing_postcode": "1010", "billing_city": "Wien", "billing_country": "AT"}
     assert (await member.post_form(f"{path}/new-invoice", **address)).status == 303
     assert "Replace receipt with invoice" not in (await member.get(path)).text
+
+
+async def test_late_certificate_is_entered_for_chosen_items(member: AdminSession) -> None:
+    order = await create_order(member.node)
+    await member.node.perform(rpc(SetInvoiceSettings), country="US", postcode="78701", tax_number="")
+    path = f"/admin/orders/{order}/exemption"
+    skus = re.findall(r'name="skus"[^>]*value="([^"]+)"', (await member.get(path)).text)
+    assert "None of these items" in parse_page(await member.post_form(path, certificate="320"), 400).text
+    assert (await member.post_form(path, certificate="320", skus=skus[0])).status == 303
+    assert "exemption certificate 320" in parse_page(await member.get(f"/admin/orders/{order}?side=seller")).text

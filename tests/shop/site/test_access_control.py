@@ -87,6 +87,7 @@ ACCESS = {
     "/admin/orders/{order}/write-off": ("", "OMA"),
     "/admin/orders/{order}/refund": ("", "OMA"),
     "/admin/orders/{order}/invoice": ("", "OMA"),
+    "/admin/orders/{order}/exemption": ("OMA", "OM"),
     "/admin/orders/{order}/new-invoice": ("OMA", "OMA"),
     "/admin/orders/shortage": ("OMF", "OMF"),
     "/admin/orders/bulk": ("OMF", "OMF"),

@@ -159,8 +159,10 @@ def _track_settlement(removed: RemovedGoods, event: OrderEvent, before: OrderSta
 
 
 def _sets_only_prices(body: EventBody) -> bool:
-    """Return whether an amendment is a decision about prices, unlike a final weight or a substitute."""
-    return "additions" not in body and not any("quantity" in change for change in body.get("changes", ()))
+    """Return whether an amendment is a decision about prices, unlike a final weight, a substitute or a tax."""
+    return "additions" not in body and not any(
+        change.keys() & {"quantity", "tax"} for change in body.get("changes", ())
+    )
 
 
 def _goes_on(removed: RemovedGoods, event: OrderEvent, before: OrderState) -> bool:

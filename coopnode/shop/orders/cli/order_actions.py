@@ -20,6 +20,7 @@ from coopnode.shop.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
     BillingDetails,
     CheckInvoice,
+    ExemptOrder,
     InvoiceGaps,
     IssueInvoice,
     StatedTax,
@@ -289,6 +290,20 @@ def issue_credit_note(
         print_action_result(view, "credit_note")
         return
     _submit_action(state, name, "credit_note", SELLER, {"invoice": invoice, "text": text}, lines=lines)
+
+
+@add_command(order, "exempt", "2027-00012 32012345678", "2027-00012 R-1234 --exempt-tax PST --sku fence-wire")
+@_order_argument
+@click.argument("certificate")
+@click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
+@click.option("--sku", "skus", multiple=True, help="A product that it covers. Default: all.")
+def exempt_order(state: CliContext, name: str, certificate: str, *, exempt_tax: str, skus: tuple[str, ...]) -> None:
+    """Take the tax off a sale whose exemption certificate came late.
+
+    Its invoices are voided and issued again. Payments are kept, and tax that was paid becomes a refund due.
+    """
+    view = state.execute_and_broadcast(ExemptOrder(name, certificate, exempt_tax, list(skus) or None))
+    print_action_result(view, "amend")
 
 
 # Buyer actions
