@@ -164,6 +164,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "discount_code.list": {},
     "discount_code.remove": {"code": "a"},
     "shipping.pickup": {"is_off": True},
+    "shipping.place": {"name": "Market", "address": "Town Square"},
     "order.preview": {"draft": {"items": [{"sku": "flour", "quantity": 1}]}},
     "order.create": {
         "items": [{"sku": "flour", "quantity": 1}],

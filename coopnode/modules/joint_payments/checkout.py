@@ -21,15 +21,14 @@ from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.bodies import JointPaymentTerms
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, PaymentKind, ShippingKind
 from coopnode.shop.cart import checkout, estimate
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema
 from coopnode.shop.invoices import signed_accounts
-from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, is_pickup_name
 from coopnode.shop.payments import methods
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.shop.payments.schemas import JointPaymentOfferSchema, PaymentOptionSchema
 from coopnode.shop.payments.status import DOOR, JOINT_PREFIX, ON_ACCOUNT, PREPAID_KINDS
-
-_SHIPPING_KINDS = {PICKUP_METHOD_NAME: ShippingKind.PICKUP, NO_SHIPPING_METHOD_NAME: ShippingKind.NONE}
 
 
 class _CartPart(NamedTuple):
@@ -155,4 +154,11 @@ def _is_usable(tx: Transaction, context: NodeContext, method: PaymentMethodSetti
     if method.kind in PREPAID_KINDS or (method.kind == DOOR and any(part.is_route for part in own)):
         return True
     names = (part.shipping_method for part in own if not part.is_fetched)
-    return any(_to_option(method).suits(_SHIPPING_KINDS.get(name, ShippingKind.SHIP), name) for name in names)
+    terms = SellerTerms(tx, context, context.member_id)
+    return any(_to_option(method).suits(_get_shipping_kind(terms, name), name) for name in names)
+
+
+def _get_shipping_kind(terms: SellerTerms, name: str) -> ShippingKind:
+    if name == NO_SHIPPING_METHOD_NAME:
+        return ShippingKind.NONE
+    return ShippingKind.PICKUP if is_pickup_name(terms, name) else ShippingKind.SHIP

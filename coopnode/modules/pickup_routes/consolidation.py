@@ -30,7 +30,7 @@ from coopnode.shop.cart import estimate as cart_estimate
 from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema, PickupStopSchema
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME, is_pickup_place
 from coopnode.shop.shipping.delivery_days import list_offered_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 
@@ -164,10 +164,12 @@ def _iter_stops(
 
 
 def _is_shipped(estimate: SellerEstimate) -> bool:
-    """Return whether the goods would be shipped, and could be collected instead."""
-    kinds = [method["kind"] for method in estimate.shipping_methods]
+    """Return whether the goods would be shipped, and could be collected at the shop instead."""
+    methods = estimate.shipping_methods
     return (
-        estimate.can_be_ordered and kinds[estimate.method_index] == ShippingKind.SHIP and ShippingKind.PICKUP in kinds
+        estimate.can_be_ordered
+        and methods[estimate.method_index]["kind"] == ShippingKind.SHIP
+        and any(method["kind"] == ShippingKind.PICKUP and not is_pickup_place(method) for method in methods)
     )
 
 

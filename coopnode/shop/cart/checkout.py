@@ -63,7 +63,7 @@ from coopnode.shop.orders.descriptions import RECEIPT_EVENTS
 from coopnode.shop.orders.guest_quotas import check_guest_quota
 from coopnode.shop.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.shop.orders.purchase_order_lines import PurchaseOrderLine
-from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME, is_pickup_name
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.payments.joint import find_joint_payment
@@ -363,7 +363,7 @@ def build_checkout_views(
                 can_cancel_items=order.status is OrderStatus.ACCEPTED
                 and has_catalog_prices(order)
                 and "offer" not in (order.quote or {}),
-                is_pickup=_is_pickup(order, limit),
+                is_pickup=_is_pickup(SellerTerms(tx, context, get_party_member_id(order.seller)), order, limit),
                 changed_goods=buyer_automation.list_changed_goods(order, limit),
                 has_new_legal_texts=(order.quote or {}).get("legal") != (order.request or {}).get("legal"),
                 is_waiting_for_stops=is_waiting_for_stops and not has_lapsed,
@@ -373,10 +373,10 @@ def build_checkout_views(
     return views
 
 
-def _is_pickup(order: OrderState, limit: PriceLimitRow | None) -> bool:
+def _is_pickup(seller: SellerTerms, order: OrderState, limit: PriceLimitRow | None) -> bool:
     if order.shipping_method is not None:
         return order.shipping_method["kind"] == ShippingKind.PICKUP
-    return limit is not None and limit.shipping_method == PICKUP_METHOD_NAME and limit.collector_id is None
+    return limit is not None and is_pickup_name(seller, limit.shipping_method) and limit.collector_id is None
 
 
 def get_joint_payment(orders: Sequence[OrderView]) -> JointPaymentSchema | None:

@@ -318,7 +318,7 @@ def _estimate_seller(
         is_unshipped = any(method["kind"] == ShippingKind.NONE for method in quoted.shipping_methods)
         tax_fields = _list_tax_fields(seller_terms, quoted, destination.get("country", ""), is_unshipped=is_unshipped)
         offers_shipping = not is_unshipped and any(shipping.currency == currency for shipping in shipping_terms)
-        can_collect = not is_unshipped and seller_terms.offers_pickup
+        can_collect = not is_unshipped and (seller_terms.offers_pickup or bool(seller_terms.offered_places))
         yield SellerEstimate(
             seller,
             currency,

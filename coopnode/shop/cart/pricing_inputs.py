@@ -32,6 +32,8 @@ from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.shop.orders.customer_accounts import CustomerContract, get_accounts
 from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holidays
+from coopnode.shop.shipping.pickup_places import MAX_PICKUP_PLACES, PICKUP_PLACE_KIND, parse_pickup_places
+from coopnode.shop.shipping.rpc_schemas import PickupPlace
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions, follows_eu_rules
 from coopnode.shop.taxes.models import TAX_RATE_KIND, TaxOrigin
 from coopnode.shop.taxes.places import find_origin
@@ -120,8 +122,19 @@ class SellerTerms:
 
     @property
     def offers_pickup(self) -> bool:
-        """Whether the buyer may collect the goods."""
+        """Whether the buyer may collect the goods at the shop."""
         return self.is_for_staff or shipping_terms.NO_PICKUP_KEY not in self._policies
+
+    @cached_property
+    def pickup_places(self) -> list[PickupPlace]:
+        """The seller's other pickup places, including those that are not offered."""
+        policies = self.list_policies(PICKUP_PLACE_KIND)[:MAX_PICKUP_PLACES]
+        return list(parse_pickup_places(policies, self.tax_table)) if policies else []
+
+    @property
+    def offered_places(self) -> list[PickupPlace]:
+        """The other pickup places that buyers can choose."""
+        return [place for place in self.pickup_places if place.is_offered]
 
     @cached_property
     def holidays(self) -> list[ShopHoliday]:

@@ -44,6 +44,7 @@ from coopnode.shop.orders.descriptions import (
     get_status_label,
 )
 from coopnode.shop.orders.notifications import get_order_side
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
@@ -379,6 +380,8 @@ def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[Ema
     elif (method := order.shipping_method) is not None:
         is_pickup = method.kind == "pickup"
         lines = method.location.splitlines()
+        if is_pickup and method.name != PICKUP_METHOD_NAME:
+            lines.insert(0, method.name)
         if order.delivery_date:
             day = ", ".join(filter(None, (i18n.format_day(order.delivery_date), order.delivery_hours)))
             lines.insert(0, format_row(_("Pickup day") if is_pickup else _("Delivery day"), day))

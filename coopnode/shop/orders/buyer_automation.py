@@ -35,7 +35,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import catalog_versions, customers, seen_goods, sending, stalled_orders
 from coopnode.shop.orders.loading import is_pickup_route
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import is_pickup_name, is_pickup_place
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import is_taxed_at_residence
@@ -107,7 +107,7 @@ def request_quote(
     has_own_shipping = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY, "offer"} & request_fields.keys())
     if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
         customers.check_destination(terms, address, price_limit.shipping_method)
-    is_pickup = price_limit is not None and price_limit.shipping_method == PICKUP_METHOD_NAME
+    is_pickup = price_limit is not None and is_pickup_name(terms, price_limit.shipping_method)
     is_shipped = address is not None and not is_pickup
     if (customer.billing_address or not is_shipped) and is_taxed_at_residence(
         terms, (sku for sku, _ in items), is_shipped=is_shipped
@@ -131,7 +131,9 @@ def request_quote(
     if seat == GUEST_SEAT:
         body["guest"] = True
     if price_limit is not None and (price_limit.shipping_method or price_limit.collector_id):
-        body["requires_shipping"] = not price_limit.collector_id and price_limit.shipping_method != PICKUP_METHOD_NAME
+        body["requires_shipping"] = not price_limit.collector_id and not is_pickup_name(
+            terms, price_limit.shipping_method
+        )
     try:
         events.parse_event_kind(body)
         events.validate_private_fields(private)
@@ -352,7 +354,10 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
 
 def _find_requested_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
     can_ship = _has_shipping_address(authorization) and authorization.collector_id is None
-    return find_shipping_method(order, authorization.shipping_method, can_ship=can_ship)
+    index = find_shipping_method(order, authorization.shipping_method, can_ship=can_ship)
+    if index is not None and authorization.collector_id is not None:
+        return None if is_pickup_place((order.quote or {})["shipping_methods"][index]) else index
+    return index
 
 
 def find_selected_method(order: OrderState, authorization: PriceLimitRow | None) -> int | None:
@@ -450,7 +455,7 @@ def place_order(
     events.parse_event_kind(body)
     if authorization is not None and authorization.collector_id is not None:
         body["collector"] = authorization.collector_id
-    if "collector" in body and method["kind"] not in events.KINDS_WITHOUT_ADDRESS:
+    if "collector" in body and (method["kind"] not in events.KINDS_WITHOUT_ADDRESS or is_pickup_place(method)):
         raise InvalidInputError("These goods are part of a combined delivery. Cancel it to have them sent separately.")
     body |= _choose_payment_method(order.quote, body, authorization)
     # A person may answer days later. An automatic order is in time if the request was, which the seller checks.
@@ -539,13 +544,15 @@ def order_to_address(
 def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:
     """Return the index of the quote's shipping method called *name*, or None if there is none.
 
-    Without a name, choose the cheapest delivery method, or else pickup. Without *can_ship*, only pickup is considered.
+    Without a name, choose the cheapest delivery method, or else pickup at the shop. Without *can_ship*, only pickup is
+    considered.
     """
     assert order.quote is not None, "shipping methods come from the quote"
     methods = order.quote["shipping_methods"]
     usable = [n for n, method in enumerate(methods) if can_ship or method["kind"] in events.KINDS_WITHOUT_ADDRESS]
     if name:
         return next((n for n in usable if methods[n]["name"] == name), None)
+    usable = [n for n in usable if not is_pickup_place(methods[n])]
     return min(usable, key=lambda n: (methods[n]["kind"] == ShippingKind.PICKUP, methods[n]["fee_minor"]), default=None)
 
 

@@ -30,7 +30,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import settings as invoice_settings
 from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders import addresses, loading
-from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
+from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME, is_pickup_name
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.status import is_entered_by_seller, is_through_other_site
@@ -101,7 +101,7 @@ def check_destination(seller: SellerTerms, address: PostalAddress | None, method
 
     An empty *method_name* stands for any method.
     """
-    if method_name in (PICKUP_METHOD_NAME, NO_SHIPPING_METHOD_NAME):
+    if method_name == NO_SHIPPING_METHOD_NAME or is_pickup_name(seller, method_name):
         return
     if address is None:
         if method_name:

@@ -32,6 +32,7 @@ from coopnode.protocol.orders.bodies import (
     select_fields,
 )
 from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY
 from coopnode.protocol.orders.models import sum_by_sku
 from coopnode.protocol.orders.totals import (
     TaxCategory,
@@ -276,7 +277,24 @@ def list_shipping_methods(
         )
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
-    return methods[: MAX_SHIPPING_METHODS - 1] + ([build_pickup_method(terms)] if terms.offers_pickup else [])
+    pickups = [build_pickup_method(terms)] if terms.offers_pickup else []
+    # Version 0.3, which sends no `named_taxes`, would take any pickup for the one at the shop.
+    if request.get("named_taxes") and FOR_GROUP_BUY not in request:
+        pickups += [
+            {"name": place.name, "kind": ShippingKind.PICKUP.value, "fee_minor": 0, "location": place.address}
+            for place in terms.offered_places
+        ]
+    return methods[: MAX_SHIPPING_METHODS - len(pickups)] + pickups
+
+
+def is_pickup_name(terms: SellerTerms, name: str) -> bool:
+    """Return whether a shipping method's name stands for pickup, at the shop or at another of the seller's places."""
+    return name == PICKUP_METHOD_NAME or any(place.name == name for place in terms.pickup_places)
+
+
+def is_pickup_place(method: QuotedShipping) -> bool:
+    """Return whether a quoted method is pickup elsewhere than at the shop, where no carrier would come."""
+    return method["kind"] == ShippingKind.PICKUP and method["name"] != PICKUP_METHOD_NAME
 
 
 def _apply_destination_rate(terms: SellerTerms, request: RequestBody, line: QuoteLine) -> QuoteLine:

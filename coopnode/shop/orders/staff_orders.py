@@ -66,7 +66,14 @@ from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.offer_forms import parse_delivery_date
-from coopnode.shop.orders.quotes import LIMITED_STOCK, MINIMUM_QUANTITY, PICKUP_METHOD_NAME, QUANTITY_STEP, SOLD_OUT
+from coopnode.shop.orders.quotes import (
+    LIMITED_STOCK,
+    MINIMUM_QUANTITY,
+    PICKUP_METHOD_NAME,
+    QUANTITY_STEP,
+    SOLD_OUT,
+    is_pickup_name,
+)
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
     CorrectCustomer,
@@ -294,7 +301,8 @@ def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:
                 "Only an owner or a manager can sell without tax. An API token needs the scope customer_prices:write."
             )
         )
-    if (address := request.customer.shipping_address) and request.shipping_method not in ("", PICKUP_METHOD_NAME):
+    is_pickup = is_pickup_name(terms, request.shipping_method or PICKUP_METHOD_NAME)
+    if (address := request.customer.shipping_address) and not is_pickup:
         place = find_origin({"country": place.country, **msgspec.to_builtins(address)})
     entered = TaxExemption(
         format_place(place.country, place.region), request.exempt_tax, request.certificate, FOREVER_MS

@@ -52,6 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {
             "shipping_methods": methods,
             "offers_pickup": listed.offers_pickup,
+            "pickup_places": listed.pickup_places,
             "has_place": profile.place is not None,
             "can_locate": await admin.node.read(has_geographic_data, admin.node.context.config),
             "form": values,
@@ -76,6 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", save, rpc_schemas.SetShippingMethod)
     yield page.action("/pickup", rpc_schemas.SetPickup, SAVED, refill=False)
     yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
+    yield from _create_place_routes(admin)
     yield from _create_day_routes(admin)
     holiday = AdminPage(admin, f"{PATH}/holiday", "admin/holiday.html", rpc_schemas.GetHoliday, rpc_schemas.SetHoliday)
     yield holiday.route(rpc_schemas.GetHoliday)
@@ -152,6 +154,28 @@ def _parse_days(form: Form) -> tuple[int, int] | None:
     return (min(map(int, days)), max(map(int, days))) if days else None
 
 
+def _create_place_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for adding and editing a pickup place."""
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show a form to add a pickup place, or to edit the one given as `name`."""
+        for place in (await admin.execute(request, rpc_schemas.ListShippingMethods())).pickup_places:
+            if not form and place.name == request.query.get("name"):
+                form = {"name": place.name, "saved_name": place.name, "address": place.address}
+        return {"form": form}
+
+    async def save(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create or replace a pickup place."""
+        saved = (await admin.execute(request, rpc_schemas.ListShippingMethods())).pickup_places
+        require_free_name(form, (place.name for place in saved), derive_shipping_key)
+        await admin.execute(request, parse_form(rpc_schemas.SetPickupPlace, form))
+        return see_other(PATH, done=SAVED)
+
+    page = AdminPage(admin, f"{PATH}/place", "admin/pickup_place.html", load, inputs=rpc_schemas.SetPickupPlace)
+    yield page.route(rpc_schemas.ListShippingMethods)
+    yield page.form("", save, rpc_schemas.SetPickupPlace)
+
+
 def _create_day_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for managing delivery and pickup days."""
 
@@ -161,6 +185,7 @@ def _create_day_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if not form:
             edited = next((view for view in result.schedules if view.method == request.query.get("method")), None)
             defaults = {"cutoff_days": "1", "cutoff_time": "12:00", "time_zone": result.default_time_zone}
+            defaults["method"] = request.query.get("method", "")
             form = defaults if edited is None else _to_days_form(edited)
         return {"result": result, "form": form, "time_zones": regions.list_time_zones()}
 

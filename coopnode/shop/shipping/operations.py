@@ -31,7 +31,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.addresses import parse_postcode
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import OrderTable
-from coopnode.shop.shipping import delivery_days, schedules
+from coopnode.shop.shipping import delivery_days, pickup_places, schedules
 from coopnode.shop.shipping import rpc_schemas as schemas
 from coopnode.shop.shipping.holidays import HOLIDAY_KIND, MAX_HOLIDAYS, MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
@@ -47,6 +47,7 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: schemas.
     name = " ".join(request.name.split())
     if not name:
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
+    _require_unused(name, (place.name for place in SellerTerms(tx, context, context.member_id).pickup_places))
     countries = list(dict.fromkeys(map(regions.parse_country, request.countries)))
     record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name, "countries": countries})
     if request.within_m and "place" not in SellerTerms(tx, context, context.member_id).get_profile():
@@ -63,6 +64,37 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: schemas.
         record["tax_included"] = False
     own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
     return PublishResult(get_publication_status(tx, context))
+
+
+def set_pickup_place(tx: Transaction, context: NodeContext, request: schemas.SetPickupPlace) -> PublishResult:
+    """Create or replace a pickup place. Existing orders keep their address."""
+    terms = SellerTerms(tx, context, context.member_id)
+    name = " ".join(request.name.split())
+    address = "\n".join(" ".join(line.split()) for line in request.address.strip().splitlines())
+    if not name:
+        raise InvalidInputError("Enter a name for the pickup place, such as Saturday market.").for_field("name")
+    if not 0 < len(address.encode(errors="replace")) <= schemas.MAX_ADDRESS_BYTES:
+        raise InvalidInputError("Enter a short address at which buyers can find you.").for_field("address")
+    _require_unused(name, (*pickup_places.RESERVED_NAMES, *(method.name for method in terms.list_shipping_methods())))
+    key = shipping_terms.derive_shipping_key(name)
+    others = [place for place in terms.pickup_places if shipping_terms.derive_shipping_key(place.name) != key]
+    if len(others) >= pickup_places.MAX_PICKUP_PLACES:
+        raise InvalidInputError("You can have at most {limit} pickup places.", limit=pickup_places.MAX_PICKUP_PLACES)
+    if not pickup_places.is_taxed_like_shop(terms.tax_table, address):
+        raise InvalidInputError(
+            "A pickup place must have the same tax rates as your shop. End its address with the state and postal code."
+        ).for_field("address")
+    record = {"kind": pickup_places.PICKUP_PLACE_KIND, "name": name, "address": address}
+    own_records.publish_records(tx, context, [(POLICY, key, record)])
+    return PublishResult(get_publication_status(tx, context))
+
+
+def _require_unused(name: str, others: Iterable[str]) -> None:
+    """Keep the names of shipping methods and pickup places apart, since orders and days refer to both by name."""
+    if shipping_terms.derive_shipping_key(name) in map(shipping_terms.derive_shipping_key, others):
+        raise InvalidInputError(
+            "Another delivery method is called '{name}'. Choose another name.", name=truncate_input(name)
+        ).for_field("name")
 
 
 def _parse_postcode(text: str, countries: Sequence[str]) -> str:
@@ -89,7 +121,7 @@ def _parse_postcode(text: str, countries: Sequence[str]) -> str:
 def remove_shipping_method(
     tx: Transaction, context: NodeContext, request: schemas.RemoveShippingMethod
 ) -> PublishResult:
-    """Remove a shipping method."""
+    """Remove a shipping method or a pickup place."""
     key = shipping_terms.derive_shipping_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("Shipping method '{name}' does not exist.", name=truncate_input(request.name))
@@ -106,7 +138,7 @@ def set_pickup(tx: Transaction, context: NodeContext, request: schemas.SetPickup
 
 def _check_can_deliver(tx: Transaction, context: NodeContext) -> PublishResult:
     terms = SellerTerms(tx, context, context.member_id)
-    if not terms.offers_pickup and not terms.list_shipping_methods():
+    if not (terms.offers_pickup or terms.offered_places or terms.list_shipping_methods()):
         raise InvalidInputError("Buyers need pickup or at least one shipping method.")
     return PublishResult(get_publication_status(tx, context))
 
@@ -117,7 +149,9 @@ def list_shipping_methods(
     """Return this member's shipping methods, including unpublished ones."""
     terms = SellerTerms(tx, context, context.member_id)
     methods = convert(terms.list_shipping_methods(), list[schemas.ShippingTermsView], from_attributes=True)
-    return schemas.ShippingMethodList(get_publication_status(tx, context), methods, terms.offers_pickup)
+    return schemas.ShippingMethodList(
+        get_publication_status(tx, context), methods, terms.offers_pickup, terms.pickup_places
+    )
 
 
 # Delivery and pickup days
@@ -212,6 +246,7 @@ def get_default_zone(terms: SellerTerms) -> str:
 def _list_methods(terms: SellerTerms) -> list[str]:
     names = {method.name or "delivery" for method in terms.list_shipping_methods()}
     names |= {route.get("name", PICKUP_ROUTE_KIND) for route in terms.list_policies(PICKUP_ROUTE_KIND)}
+    names |= {place.name for place in terms.pickup_places}
     return [*sorted(names), PICKUP_METHOD_NAME]
 
 
@@ -311,6 +346,7 @@ OPERATIONS = (
     mutation(schemas.SetShippingMethod, set_shipping_method),
     mutation(schemas.RemoveShippingMethod, remove_shipping_method),
     mutation(schemas.SetPickup, set_pickup),
+    mutation(schemas.SetPickupPlace, set_pickup_place),
     query(schemas.ListShippingMethods, list_shipping_methods),
     mutation(schemas.SetDeliveryDays, set_delivery_days),
     mutation(schemas.RemoveDeliveryDays, remove_delivery_days),

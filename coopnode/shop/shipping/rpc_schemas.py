@@ -12,6 +12,8 @@ from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.shop.shipping.holidays import MAX_MESSAGE_CHARS, ShopHoliday
 
+MAX_ADDRESS_BYTES = 500
+
 
 class ShippingTermsView(Struct):
     """The rate and coverage of one of this member's shipping methods."""
@@ -31,20 +33,38 @@ class ShippingTermsView(Struct):
     postcodes: tuple[str, ...]
 
 
+class PickupPlace(Struct, frozen=True):
+    """A place besides the shop at which buyers can collect their orders."""
+
+    name: str
+    address: str
+    is_offered: bool
+    """False while its tax differs from the shop's."""
+
+
 class ShippingMethodList(PublishResult):
     """The member's shipping methods."""
 
     shipping_methods: list[ShippingTermsView]
 
     offers_pickup: bool
+    pickup_places: list[PickupPlace]
 
 
 class SetPickup(RpcRequest[PublishResult], tag="shipping.pickup"):
-    """Let buyers pick up their orders, or stop offering that."""
+    """Let buyers pick up their orders at your shop, or stop offering that."""
 
     permission = Permission.SETTINGS_WRITE
 
     is_off: Annotated[bool, Option("Whether to offer only delivery.", "--off/--on")] = False
+
+
+class SetPickupPlace(RpcRequest[PublishResult], tag="shipping.place"):
+    """Create or replace a pickup place besides your shop, such as a market stall. It must be in your country."""
+
+    permission = Permission.SETTINGS_WRITE
+    name: Annotated[str, Input("Name", max_length=100)]
+    address: Annotated[str, Input("Pickup address", max_length=MAX_ADDRESS_BYTES)]
 
 
 class ListShippingMethods(RpcRequest[ShippingMethodList], tag="shipping.list"):
@@ -81,7 +101,7 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
 
 
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):
-    """Remove a shipping method."""
+    """Remove a shipping method or a pickup place."""
 
     permission = Permission.SETTINGS_WRITE
     name: str

@@ -50,6 +50,7 @@ from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.products import placeholders, result_lists
 from coopnode.shop.shipping.delivery_days import load_published_schedules
 from coopnode.shop.shipping.holidays import ShopHoliday
+from coopnode.shop.shipping.rpc_schemas import PickupPlace
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.site import audit_descriptions, colors, filters
 from coopnode.shop.site.flash import get_flash_message
@@ -296,6 +297,7 @@ async def render_page(
             "follows_eu_law": partial(_follows_eu_law, tx, node, catalog),
             "offers_withdrawal": partial(_offers_withdrawal, tx, node, catalog),
             "find_schedules": partial(_find_schedules, tx, node, catalog),
+            "find_pickup_places": partial(_find_pickup_places, tx, node, catalog),
             "find_holiday": partial(_find_holiday, tx, node, catalog),
             "panel_page": panel_page,
             "menu_links": partial(list_menu_links, tx),
@@ -351,6 +353,12 @@ def _find_schedules(
     """Return the fixed days of a member in hex, by shipping method."""
     terms = SellerTerms(tx, node.context, bytes.fromhex(member))
     return catalog.get_or_compute(f"schedules {member}", lambda: load_published_schedules(terms))
+
+
+def _find_pickup_places(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str) -> list[PickupPlace]:
+    """Return the pickup places that a member in hex offers besides their shop."""
+    terms = SellerTerms(tx, node.context, bytes.fromhex(member))
+    return catalog.get_or_compute(f"pickup_places {member}", lambda: terms.offered_places)
 
 
 def _find_holiday(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str) -> ShopHoliday | None:

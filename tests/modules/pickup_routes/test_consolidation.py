@@ -33,7 +33,7 @@ from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickLis
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
+from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetPickup, SetPickupPlace, SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.companies import get_user
 from tests.support.members import InMemoryCoop
@@ -92,6 +92,14 @@ def test_no_route_for_pickup_or_unknown_destination(post: FakeTransport) -> None
     anna = post.net["anna"].member_id
     assert estimate_with_route(post.net, DESTINATION, shipping_methods={anna: "pick-up"})[1] is None
     assert estimate_with_route(post.net, {})[1] is None, "a route needs a destination"
+
+
+def test_carrier_does_not_come_to_another_pickup_place(post: FakeTransport) -> None:
+    post.net.run_operation("anna", rpc(SetPickupPlace), name="Market", address="Town Square")
+    parts = consolidation.apply_consolidation(*estimate_with_route(post.net, DESTINATION))
+    assert [part.shipping_methods[part.method_index]["name"] for part in parts] == ["pick-up", "pick-up"]
+    post.net.run_operation("anna", rpc(SetPickup), is_off=True)
+    assert estimate_with_route(post.net, DESTINATION)[1] is None
 
 
 def order_with_route(post: FakeTransport, discount_minor: int = 0, goods_minor: int = 500, day: str = "") -> None:

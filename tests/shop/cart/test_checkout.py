@@ -278,6 +278,19 @@ async def test_shop_without_pickup_says_where_it_does_not_deliver(shop: RunningN
     assert await list_totals(shop) == [420]
 
 
+async def test_guest_picks_up_at_a_stall_without_an_address(shop: RunningNode) -> None:
+    admin = await log_in_admin(shop)
+    await admin.post_form("/admin/shipping/place", name="Market", address="Town Square\r\nStall 12")
+    assert "Town Square, Stall 12" in parse_page(await admin.get("/admin/shipping")).text
+    assert "Stall 12" in parse_page(await admin.get("/admin/shipping/place?name=Market")).text
+    await shop.perform(rpc(SetPickup), is_off=True)
+    guest, _ = await open_checkout(shop, ("w1", 2))
+    page = await guest.page(PATH)
+    assert "Pickup: Market" in page.text
+    response = await guest.post(PATH, hidden_fields(page) | {"name": "Gil", "payment_method0": "pickup"})
+    assert "Stall 12" in (await guest.page(response.headers["Location"])).text
+
+
 async def test_form_submitted_twice_acts_once(shop: RunningNode) -> None:
     guest = GuestBrowser(shop)
     path = await guest.buy(((await member_ids(shop))[MILL], "w1", 1))

@@ -18,6 +18,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.pages.checkout_form import parse_address
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import (
     REMOVABLE_DETAILS,
     CloseOrder,
@@ -66,6 +67,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 ),
                 "first_added_row": len(_list_rows(form)) if "more" in form else None,
                 "shipping_methods": [method.name for method in terms.list_shipping_methods()],
+                "pickup_places": [place.name for place in terms.offered_places],
                 "payment_methods": list_staff_methods(tx),
                 "accounts": [
                     (company.customer_id.hex(), company.details.name)
@@ -143,7 +145,7 @@ def _to_addition_form(order: OrderView) -> Form:
     method = order.shipping_method
     values = {
         **to_form_values(order.customer),
-        "shipping_method": method.name if method and method.kind != "pickup" else "",
+        "shipping_method": method.name if method and method.name != PICKUP_METHOD_NAME else "",
         "delivery_date": order.delivery_date,
         "addition_to": order.id,
         "note": _("Belongs with order {number}.", number=order.number),

@@ -187,7 +187,7 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
     for method in quote.shipping_methods:
         if not view.collector:
             output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
-        elif method.kind == "pickup":
+        elif method.name == "pick-up":
             output.print_line(f"   {method.total.text} with the combined delivery by {view.collector_name}")
     if quote.payment_methods:
         output.print_line(f"Payment methods: {', '.join(option.name for option in quote.payment_methods)}")

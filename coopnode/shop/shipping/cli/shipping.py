@@ -112,7 +112,12 @@ def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
         map(_format_row, result.shipping_methods),
         empty="No shipping methods yet. Add one with `coopnode shipping set`.",
     )
-    output.print_line(f"Pickup is {'on' if result.offers_pickup else 'off'}.")
+    output.print_line(
+        f"Pickup{' at the shop' if result.pickup_places else ''} is {'on' if result.offers_pickup else 'off'}."
+    )
+    for place in result.pickup_places:
+        note = "" if place.is_offered else " (not offered: its tax differs from your shop's)"
+        output.print_line(f"Pickup place '{place.name}': {', '.join(place.address.splitlines())}{note}")
     output.print_publication_status(result.publication)
 
 
@@ -160,4 +165,10 @@ add_operation(shipping, rpc_schemas.SetHoliday, _print_holiday, "2027-08-02 2027
 add_operation(shipping, rpc_schemas.RemoveHoliday, _print_holiday)
 add_operation(shipping, rpc_schemas.ListShippingMethods, _print_shipping_methods)
 add_operation(shipping, rpc_schemas.RemoveShippingMethod, "Removed '{name}'.", "parcel")
+add_operation(
+    shipping,
+    rpc_schemas.SetPickupPlace,
+    "Saved pickup place '{name}'. Give it days with `coopnode delivery-days set`.",
+    "'Saturday market' 'Town Square, stall 12'",
+)
 add_operation(shipping, rpc_schemas.SetPickup, "Saved.", "--off", "--on")
