@@ -75,7 +75,8 @@ def preview_amendment(order: OrderState, body: EventBody) -> OrderState:
             lines[number] = replace(lines[number], quoted=replace_price(lines[number].quoted, change["price"]))
         if "tax" in change:
             untaxed = omit_fields(lines[number].quoted, *LINE_TAX_FIELDS)
-            lines[number] = replace(lines[number], quoted=untaxed | select_fields(change["tax"], *LINE_TAX_FIELDS))
+            tax = select_fields(change["tax"], *LINE_TAX_FIELDS)
+            lines[number] = replace(lines[number], quoted={**untaxed, **tax})
         if "quantity" in change:
             has_deposit = number + 1 < len(lines) and is_deposit(lines[number + 1].quoted)
             for index in range(number, number + 1 + has_deposit):

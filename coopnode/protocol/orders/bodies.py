@@ -33,7 +33,7 @@ class TaxFields(TypedDict, total=False):
 
 
 class LinePrice(TypedDict, total=False):
-    """The fields of a line that an amendment can replace."""
+    """The fields of a line that an amendment's `price` replaces."""
 
     unit_price_minor: int | str
     allowance_minor: int | str
@@ -44,7 +44,14 @@ class LinePrice(TypedDict, total=False):
     tier_quantity: int
 
 
-class QuoteLine(LinePrice, TaxFields, total=False):
+class QuotedTax(TaxFields, total=False):
+    """The fields of a line that an amendment's `tax` replaces."""
+
+    tax_included: bool
+    taxes: list[NamedTaxFields]
+
+
+class QuoteLine(LinePrice, QuotedTax, total=False):
     """A quantity of one product, or its deposit."""
 
     sku: str
@@ -56,8 +63,6 @@ class QuoteLine(LinePrice, TaxFields, total=False):
     fulfillment: str
     gtin: str
     pack_milli: int
-    tax_included: bool
-    taxes: list[NamedTaxFields]
     unit: str
     unshipped: bool
     weight_g: int
@@ -70,8 +75,7 @@ class LineChange(TypedDict, total=False):
     line: int
     price: LinePrice
     quantity: int | str
-    tax: QuoteLine
-    """Only its LINE_TAX_FIELDS count."""
+    tax: QuotedTax
 
 
 class LineTax(TaxFields, total=False):
