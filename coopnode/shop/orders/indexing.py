@@ -132,8 +132,10 @@ def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator
         yield f"{address.name} {address.street} {address.postcode} {address.city}"
     yield from (document.number for document in (*order.invoices, *order.credit_notes))
     yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
-    for line in order.lines:
-        yield from (line.quoted["sku"], line.quoted["title"], line.quoted.get("gtin", ""))
     if order.currency:
         total = format_amount(order.total.total_minor, order.currency)
         yield f"{total} {total.replace('.', ',')} {order.currency}"
+    # The goods come last, because the terms of a long order are cut off.
+    yield from (line.quoted["sku"] for line in order.lines)
+    yield from (line.quoted["title"] for line in order.lines)
+    yield from (line.quoted.get("gtin", "") for line in order.lines)

@@ -33,6 +33,8 @@ _IS_REQUEST = (
 )
 _IS_OPEN = "status IN ('ordered', 'accepted', 'shipped')"
 """The statuses are literals, so that the partial index applies."""
+MAX_SEARCH_TEXT_BYTES = 2_400
+"""Two indexes hold the search text, and PostgreSQL refuses an index row of more than 2,704 bytes."""
 SOLD_STATUSES = ("ordered", "accepted", "shipped", "received", "completed")
 STAFF_CONTACT = "staff"
 """Marks the guest's side of an order that the seller has entered."""
@@ -681,7 +683,8 @@ class OrderTable(FeatureTable):
 
 def _build_search_text(order: OrderRow) -> str:
     columns = f"{order.number}\n{order.customer}\n{order.title}\n{order.payment_reference}"
-    return f"{columns}{_TERMS_SEPARATOR}{order.search_terms}".casefold()
+    text = f"{columns}{_TERMS_SEPARATOR}{order.search_terms}".casefold()
+    return text.encode()[:MAX_SEARCH_TEXT_BYTES].decode(errors="ignore")
 
 
 def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:

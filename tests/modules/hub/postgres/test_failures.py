@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
@@ -19,6 +20,7 @@ from coopnode.node.storage import (
     open_database,
 )
 from coopnode.node.storage.integrity import check_version
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from tests.support import postgres
 
 try:
@@ -324,3 +326,13 @@ def test_reader_keeps_its_prepared_statements(store: Database) -> None:
     for _ in range(10):
         _read_count(store)
     assert store.read(lambda tx: tx.connection.execute("SELECT name FROM pg_prepared_statements").fetchall())
+
+
+def test_long_order_fits_into_the_indexes(store: Database) -> None:
+    terms = "rye\n" + random.Random(0).randbytes(20_000).hex()  # PostgreSQL would compress a repetitive text.
+    order = OrderRow(
+        bytes(16), "seller", bytes(20), "accepted", "7", "Rye", 500, "EUR", "confirm_payment", 1, 1, search_terms=terms
+    )
+    store.write(lambda tx: tx.table(OrderTable).save(order))
+    found = store.read(lambda tx: tx.table(OrderTable).search(OrderFilter("seller", text="rye")))
+    assert [row.number for row in found] == ["7"]
