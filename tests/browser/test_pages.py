@@ -187,6 +187,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-delivery-days": "/admin/delivery-days",
         "admin-bills": "/admin/bills",
         "admin-books": "/admin/books?first=2020-01-01&last=2099-12-31",
+        "admin-pickup-place": "/admin/shipping/place",
         "admin-pickup-routes": "/admin/pickup-routes",
         "admin-branding": "/admin/branding",
         "admin-brands": "/admin/brands",
