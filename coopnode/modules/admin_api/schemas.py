@@ -118,7 +118,13 @@ class AdminProduct(StockLevel, frozen=True, kw_only=True):
 
     listing: ListingFields
     regular_price_minor: Annotated[int | None, describe_field("Set while `price_minor` is a sale price.")]
-    is_published: Annotated[bool, describe_field("False if it was taken out of the shop in the admin pages.")]
+    is_published: Annotated[
+        bool,
+        describe_field(
+            "False if it was taken out of the shop in the admin pages, or withdrawn by an import. A withdrawn product "
+            "returns with an import that is `complete`, or that has its title and price."
+        ),
+    ]
     images: Annotated[list[HexHash], describe_field("The images uploaded in the admin pages. The API keeps them.")]
 
 

@@ -103,7 +103,9 @@ class ImportPlanner:
         ignored: Container[tuple[str, bytes]] = (),
         assumes_tolerance: bool = False,
     ) -> None:
-        """With *is_complete*, products that the draft lacks are withdrawn. *ignored* records stay as they are.
+        """With *is_complete*, products that the draft lacks are withdrawn, and withdrawn ones that it names return.
+
+        *ignored* records stay as they are.
 
         With *assumes_tolerance*, new products that are weighed out are billed by final weight, and a warning says so.
         New products then also get the sizes that their rows propose.
@@ -138,7 +140,7 @@ class ImportPlanner:
         Raises InvalidInputError if a product would become invalid.
         """
         for listings, stock in zip(self._iter_draft(LISTING), self._iter_draft(LEVEL), strict=True):
-            changes = self._plan_products(listings)
+            changes = self._plan_products(self._add_returning(listings, stock) if self._is_complete else listings)
             yield from _pack_products(changes, self._plan_levels(stock, {change[0] for change in changes}))
         for stock in self._iter_draft(STOCK):
             for block in _split(self._plan_stock(stock)):
@@ -191,6 +193,14 @@ class ImportPlanner:
 
     # Listings
 
+    def _add_returning(self, listings: _Records, stock: _Records) -> _Records:
+        """Add an empty patch for each withdrawn product of which the draft has only the stock."""
+        unpublished = self._tx.inventory.list_unpublished([key for key in stock if key not in listings])
+        returning = {key: patches.EMPTY_PATCH for key, _, is_withdrawn in unpublished if is_withdrawn}
+        if not returning:
+            return listings
+        return dict(sorted((listings | returning).items(), key=lambda row: hash_key(row[0])))
+
     def _plan_products(self, rows: _Records) -> list[ProductChange]:
         products = self._merge_products(rows)
         new = {key: after.listing for key, before, after in products if after and not before and not after.periods}
@@ -223,6 +233,8 @@ class ImportPlanner:
             self._new_skus.add(normalize_sku(key), 0)
         if (LISTING, key) in self._ignored:
             return state
+        if state is not None and state.visibility is Visibility.WITHDRAWN and self._is_decided_by_range(key):
+            state = ProductState(state.listing, state.periods)  # unless the patch withdraws it again
         try:
             if self._has_net_prices and (state or patch.has_title):
                 fields = add_net_default(unpack(patch.fields), state.listing if state else None)
@@ -260,6 +272,10 @@ class ImportPlanner:
         self._diff.add_listing(to_record_diff(key, before, after, self._now_ms), is_changed=is_changed)
         return is_changed or not self._is_current
 
+    def _is_decided_by_range(self, key: bytes) -> bool:
+        """Return whether being in the draft decides if a product is on sale. A feed's products are not in its range."""
+        return self._is_complete and not find_stock_source.run_until_result(self._tx, key.decode())
+
     def _plan_missing(self) -> Iterator[ChangeBlock]:
         published = (key for key, _ in self._tx.catalogs.iter_records(self._stream, LISTING))
         pending = (changes for collection, changes in self._tx.pending_edits.iter_batches() if collection == LISTING)
@@ -272,8 +288,7 @@ class ImportPlanner:
             for key, state in load_products(self._tx, self._context, keys, self._now_ms).items():
                 if state.visibility:
                     continue
-                # A feed's products are not part of a file's range.
-                if self._is_complete and not find_stock_source.run_until_result(self._tx, key.decode()):
+                if self._is_decided_by_range(key):
                     changes.append((key, state, ProductState(state.listing, state.periods, Visibility.WITHDRAWN)))
                     self._record_product(*changes[-1])
                 else:

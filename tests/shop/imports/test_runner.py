@@ -138,6 +138,31 @@ def test_complete_range_withdraws_the_rest(shop: ImportingShop) -> None:
     assert len(shop.get_listings()) == 2
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "sku,price,quantity\nA1,2.40,4\nA2,2.60,5\n",
+        "sku,price\nA1,2.40\nA2,2.60\n",
+        "sku,quantity\nA1,4\nA2,5\n",
+        "sku,name\nA1,Oat flakes\nA2,Rye\n",
+    ],
+)
+def test_complete_range_brings_back_what_an_earlier_one_lacked(shop: ImportingShop, text: str) -> None:
+    shop.import_text("sku,quantity\nA1,4\n", is_complete=True)
+    shop.import_text(text)  # A mere update may still list discontinued products.
+    assert list(shop.get_listings()) == ["A1"]
+
+    preview = shop.import_text(text, is_complete=True).preview
+    assert preview is not None
+    assert (preview.new, preview.unchanged, preview.missing, sorted(shop.get_listings())) == (1, 1, 0, ["A1", "A2"])
+    runner.undo_import(shop.execute)
+    assert list(shop.get_listings()) == ["A1"]
+
+    shop.execute(UpdateProducts(["A1"], "unpublish"))
+    shop.import_text(text, is_complete=True)
+    assert list(shop.get_listings()) == ["A2"]
+
+
 # Questions
 
 
