@@ -65,7 +65,13 @@ class ListingFields(AdminInput, frozen=True, kw_only=True):
 
     title: str | UnsetType = UNSET
     text: Annotated[str | None, describe_field("Description.")] | UnsetType = UNSET
-    price_minor: Annotated[int | None, describe_field("In minor units, such as cents.")] | UnsetType = UNSET
+    price_minor: (
+        Annotated[
+            int | None,
+            describe_field("In minor units, such as cents. A change ends a running sale, which an import keeps."),
+        ]
+        | UnsetType
+    ) = UNSET
     currency: Annotated[str | None, describe_field("ISO 4217 code.")] | UnsetType = UNSET
     price_tiers: Annotated[list[tuple[int, int]] | None, describe_field("(quantity, price_minor)")] | UnsetType = UNSET
     base_quantity: Annotated[int | None, describe_field("How many units the price is for.")] | UnsetType = UNSET
@@ -227,12 +233,24 @@ class StockBatchResult(ApiResponse, frozen=True, kw_only=True):
 class ImportInput(AdminInput, frozen=True, kw_only=True):
     """A product file in any supported text format, such as CSV."""
 
-    content: Annotated[str, describe_field("The file as text, not base64. The request may have 8 MB.")]
+    content: Annotated[
+        str,
+        describe_field(
+            "The file as text, not base64, such as CSV with columns `sku,price,quantity`. The request may have 8 MB. "
+            "Quantities are what is for sale: send shelf counts to `POST /stock` with the reason `count`."
+        ),
+    ]
     complete: Annotated[bool, describe_field("The file is the complete range: withdraw the other products.")] = False
     dry_run: Annotated[bool, describe_field("Only report what would change.")] = False
     ignored_columns: Annotated[tuple[str, ...], describe_field("Unread columns that need no confirmation.")] = ()
     allow_free: Annotated[bool, describe_field("A price of 0 means free of charge, instead of no price.")] = False
-    confirm: Annotated[bool, describe_field("Import despite warnings, instead of failing with status 409.")] = False
+    confirm: Annotated[
+        bool,
+        describe_field(
+            "Import despite warnings, instead of failing with status 409. "
+            "Those about open orders and final weights never stop an import."
+        ),
+    ] = False
 
 
 class ImportedSample(ApiResponse, frozen=True, kw_only=True):

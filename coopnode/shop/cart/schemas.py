@@ -229,7 +229,10 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
         str,
         Meta(
             pattern="^([0-9]{4}-[0-9]{2}-[0-9]{2})?$",
-            description="One of the shipping method's `delivery_days`; empty for the earliest.",
+            description=(
+                "One of the shipping method's `delivery_days`; empty for the earliest. "
+                "It is ignored if the method has none: ask for a day in `note`."
+            ),
         ),
     ] = ""
     collector: Annotated[
