@@ -475,7 +475,8 @@ def _to_event_fields(body: schemas.OrderActionInput, *excluded: str) -> Json:
 
 def _amend_order(call: ApiCall, body: schemas.AmendmentInput) -> AdminOrder:
     quantities = [(item.sku, decode_decimal(_check_quantity(item.quantity))) for item in body.items]
-    changes = OrderChanges(quantities=quantities, **_to_event_fields(body, "items"))
+    prices = {item.sku: item.price_minor for item in body.items if item.price_minor is not None}
+    changes = OrderChanges(quantities=quantities, prices=prices, **_to_event_fields(body, "items"))
     call.execute(AmendOrder(call.order_id, changes, body.expected_version))
     return get_order(call)
 

@@ -418,6 +418,13 @@ class AmendedItemInput(AdminInput, frozen=True, kw_only=True):
 
     sku: Sku
     quantity: _QuantityInput
+    price_minor: Annotated[
+        Natural | None,
+        describe_field(
+            "A new unit price, gross or net like the line's `unit_price`, that replaces the line's discounts. "
+            "Needs customer_prices:write."
+        ),
+    ] = None
 
 
 class AmendmentInput(OrderActionInput, frozen=True, kw_only=True):

@@ -166,7 +166,9 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
     if order.payment.status == "paid" and (paid_ms := times_ms.get("confirm_payment")):
         reached.insert(sum((step.at_ms or 0) <= paid_ms for step in reached), OrderMilestone(_("Paid"), paid_ms))
     if order.status in ("rejected", "canceled"):
-        ended_ms = max(times_ms.get(action, 0) for action in ("request_quote", "reject", "cancel", "withdraw"))
+        # Goods that were ready but never collected end their order as a return.
+        endings = ("request_quote", "reject", "cancel", "withdraw", "receive_return")
+        ended_ms = max(times_ms.get(action, 0) for action in endings)
         return [*reached, OrderMilestone(get_status_label(order.display_status).capitalize(), ended_ms)]
     return reached + [step for step in steps if step.at_ms is None and not is_finished]
 

@@ -449,7 +449,11 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
         raise InvalidInputError("These goods have been handed over. Ask a manager to close the order.")
     if have_goods_left(order) and not request.not_collected:
         return write_off_order(tx, context, WriteOffOrder(request.order))
-    if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
+    if order.number and order.total.total_minor and order.paid_minor > order.refunded_minor:
+        raise InvalidInputError(
+            "This order has a payment. Cancel its items, or receive packed ones as a return, and then refund it."
+        )
+    if not order.number or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
     if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
         raise InvalidInputError(

@@ -343,6 +343,8 @@ async def test_final_weight_of_imported_goods(market: OrderEnvironment) -> None:
         assert "/orders/{order}/amendments" in refused.json()["detail"]
         changes = {"items": [{"sku": "cheddar", "quantity": "1.56"}], "discount_minor": 86}
         assert (await shop.json(f"POST /orders/{order}/amendments", changes))["total"]["minor"] == 2_800
+        changes = {"items": [{"sku": "cheddar", "quantity": "1.56", "price_minor": 2_000}]}
+        assert (await shop.json(f"POST /orders/{order}/amendments", changes))["total"]["minor"] == 3_120
         assert (await shop.json(f"POST /orders/{order}/shipments", {}))["status"] == "shipped"
 
         await shop.server.node.execute(UpdateProducts(["cheddar"], "set_tolerance", ""))

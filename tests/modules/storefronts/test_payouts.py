@@ -231,6 +231,6 @@ def test_closing_an_uncollected_order_takes_back_its_fee(transport: FakeTranspor
     assert listing
     assert listing["stock"][0]["quantity_milli"] == 2_000_000
     act(transport, "tools", paid := sell(transport, "tools", "blog"), "confirm_payment")
-    for refused in (order, paid):
-        with pytest.raises(InvalidInputError, match="nothing has been paid"):
+    for refused, reason in ((order, "Only an open order"), (paid, "receive packed ones as a return")):
+        with pytest.raises(InvalidInputError, match=reason):
             transport.execute("tools", rpc(CloseOrder), order=refused, not_collected=True)

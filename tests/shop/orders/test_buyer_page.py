@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,11 @@ from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.orders import automatic_texts
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import CloseOrder, GetOrder
 from tests.shop.buyers.account_shop import GIL, coop, shop
 from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
 from tests.shop.orders.guest_orders import CORNER, MILL, list_orders, seller_action
+from tests.support.admin_session import start_session
 from tests.support.buyer_browser import BuyerBrowser, take_emails
 from tests.support.email_text import get_text
 from tests.support.guest_browser import GuestBrowser, member_ids
@@ -118,3 +121,29 @@ async def test_orders_keep_their_number_if_two_shops_use_the_same(tmp_path: Path
     market.post.execute("bert", check_out, access_token=token, drafts=drafts, customer={"name": "Gil"}, destination={})
     async with serve_member(market.net, "bert") as site:
         assert (await GuestBrowser(site).page(f"/order/{token}")).text.count("Order 2027-00001") == 2
+
+
+async def test_guest_accepts_a_corrected_price(shop: RunningNode) -> None:
+    guest, path, form = await place_order(shop)
+    order = await shop.node.execute(GetOrder(form["order"], "seller"))
+    session = await start_session(shop, "owner")
+    edit_path = f"/admin/orders/{form['order']}/edit"
+    fields = {"currency": "EUR", "sku0": order.lines[0].sku, "quantity0": "2", "price0": "16.00"}
+    preview = await session.post_form(edit_path, **fields)
+    assert '<input type="hidden" name="price0" value="16.00">' in preview.text
+    assert (await session.post_form(edit_path, **fields, version=str(order.version))).status == 303
+    assert "Accept and pay €36.90 in total" in (await guest.page(path)).text
+
+
+async def test_uncollected_order_shows_when_it_expired_and_cannot_be_received(
+    coop: LocalCoop, shop: RunningNode
+) -> None:
+    guest, path, form = await place_order(shop)
+    await seller_action(shop, "shipment", status="ready")
+    assert "Mark as received" in (await guest.page(path)).text
+    coop.clock.ahead_ms += 60_000
+    await shop.node.execute(CloseOrder(form["order"], not_collected=True))
+    text = (await guest.page(path)).text
+    placed, expired = re.findall(r"(?:Order placed|Expired) [^:]{5,16}(\d:\d\d)", text)[:2]
+    assert placed != expired
+    assert "Mark as received" not in text

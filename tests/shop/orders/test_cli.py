@@ -192,6 +192,9 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
 
     preview = anna.run_json("order", "amend", order, "--line", "flour=0", "--line", "salt=2", "--dry-run")
     assert (preview["needs_consent"], preview["total"]["after"]["minor"]) == (True, 200)
+    preview = anna.run_json("order", "amend", order, "--price", "flour=25.00", "--dry-run")
+    assert (preview["needs_consent"], preview["total"]["after"]["minor"]) == (True, 10_000)
+    assert "with its new price" in anna.run_failing("order", "amend", order, "--price", "25.00")
     assert "with its new quantity" in anna.run_failing("order", "amend", order, "--line", "flour")
     assert "Order changed, new total €9.00" in anna.invoke("order", "amend", order, "--discount", "10%").stdout
     assert "Discount: -1.00" in anna.invoke("order", "show", order).stdout

@@ -280,7 +280,7 @@ async def test_fulfillment_changes_quantities_but_no_price(tmp_path: Path) -> No
     market = create_environment(tmp_path)
     order = market.buy()
     path = f"/admin/orders/{order}"
-    price_fields = {"discount": "100%", "shipping_fee": "0", "keep_prices": "1"}
+    price_fields = {"discount": "100%", "shipping_fee": "0", "keep_prices": "1", "price0": "0.01"}
     async with serve_member(market.net, "anna") as node:
         await node.node.execute(AddUser("packer", Role.FULFILLMENT))
         session = await start_session(node, "packer")

@@ -315,7 +315,7 @@ def _create_amendment_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for changing an order."""
 
     async def load(request: web.Request, form: Form) -> PageValues:
-        """Show the form for changing an order's items, discount and shipping fee."""
+        """Show the form for changing an order's items, prices, discount and shipping fee."""
         order = await admin.execute(request, GetOrder(request.match_info["order"], OrderSide.SELLER.value))
         return {"order": order, "entered": form, "preview": None}
 
@@ -336,7 +336,7 @@ def _create_amendment_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _parse_changes(form: Form) -> OrderChanges:
-    """Parse the form, whose items are the fields `sku0` and `quantity0` and so on. Raises InvalidInputError."""
+    """Parse the form, whose items are the fields `sku0`, `quantity0`, `price0` and so on. Raises InvalidInputError."""
     currency = form.get("currency", "")
     fee = form.get("shipping_fee", "").strip()
     fee_minor = money.parse_price_input(fee, currency, "shipping_fee", is_signed=True) if fee else None
@@ -348,6 +348,11 @@ def _parse_changes(form: Form) -> OrderChanges:
             if name.startswith("sku") and sku.strip()
         ],
         keep_prices=bool(form.get("keep_prices")),
+        prices={
+            form.get("sku" + name.removeprefix("price"), ""): money.parse_price_input(text, currency, name)
+            for name, text in form.items()
+            if name.startswith("price") and text.strip()
+        },
         shipping_fee_minor=fee_minor,
         discount_minor=discount_minor,
         discount_bp=discount_bp,

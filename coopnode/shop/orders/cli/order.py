@@ -351,6 +351,13 @@ def _check_total(total: PriceSchema, max_total: str, currency: str) -> None:
     metavar="SKU=QUANTITY",
     help="New quantity or final weight. A new SKU adds the product, and 0 removes one. Repeatable.",
 )
+@click.option(
+    "--price",
+    "prices",
+    multiple=True,
+    metavar="SKU=AMOUNT",
+    help="New unit price, net or gross like the current one. It replaces the line's discounts. Repeatable.",
+)
 @click.option("--keep-prices", is_flag=True, help="Do not evaluate quantity prices and shipping rates again.")
 @click.option("--shipping-fee", metavar="AMOUNT", help="New shipping fee.")
 @click.option("--discount", default="", metavar="AMOUNT|PERCENT%", help="Take this off the price, including tax.")
@@ -365,13 +372,14 @@ def amend_order(
     name: str,
     *,
     lines: tuple[str, ...],
+    prices: tuple[str, ...],
     keep_prices: bool,
     remove_discounts: bool,
     restock: bool,
     dry_run: bool,
     **options: str,
 ) -> None:
-    """Add, substitute, reweigh or discount items of an accepted order.
+    """Add, substitute, reweigh, reprice or discount items of an accepted order.
 
     New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
     """
@@ -381,6 +389,7 @@ def amend_order(
     changes = OrderChanges(
         quantities=[_parse_line(line) for line in lines],
         keep_prices=keep_prices,
+        prices=dict(_parse_price(price, view.currency) for price in prices),
         shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
         discount_minor=discount_minor,
         discount_bp=discount_bp,
@@ -439,6 +448,13 @@ def _parse_line(text: str) -> tuple[str, Quantity]:
     if quantity is None:
         raise InvalidInputError("Enter '{text}' with its new quantity, as in cheese=0.372.", text=text)
     return sku, quantity
+
+
+def _parse_price(text: str, currency: str) -> tuple[str, int]:
+    sku, _, amount = text.rpartition("=")
+    if not sku:
+        raise InvalidInputError("Enter '{text}' as a SKU with its new price, as in cheese=24.90.", text=text)
+    return sku, parse_price_input(amount, currency)
 
 
 def _print_empties(receipt: rpc_schemas.EmptiesReceipt) -> None:
