@@ -154,4 +154,8 @@ def _get_replacement_fields(before: OrderState, order: OrderState) -> Json | Non
     has_fee = before.is_shipping_invoiced and can_invoice_shipping(order)
     if not (rows or has_fee):
         return None
-    return {"includes_shipping": has_fee} | ({"lines": rows} if rows else {})
+    fields: Json = {"includes_shipping": has_fee} | ({"lines": rows} if rows else {})
+    # A certificate does not extend the time to pay. If several invoices become one, none may fall due sooner.
+    if due_times_ms := [invoice.body["due_ms"] for invoice in _list_open_invoices(before) if "due_ms" in invoice.body]:
+        fields["due_ms"] = max(due_times_ms)
+    return fields

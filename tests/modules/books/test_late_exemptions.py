@@ -139,3 +139,11 @@ def test_deposit_and_returned_goods_are_exempt_too(texas: OrderEnvironment) -> N
     run(texas, ExemptOrder, order=order, certificate="320")
     state = load(texas, order)
     assert (state.total.tax_minor, state.invoiced_minor) == (0, 5_400)
+
+
+def test_new_invoice_keeps_the_due_date(texas: OrderEnvironment) -> None:
+    order = sell(texas, "drill")
+    texas.net.clock.tick(40 * 24 * 60)
+    run(texas, ExemptOrder, order=order, certificate="320")
+    voided, replacement = load(texas, order).invoices
+    assert replacement.body["due_ms"] == voided.body["due_ms"] < replacement.issued_ms
