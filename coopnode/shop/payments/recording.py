@@ -117,7 +117,7 @@ def send_seller_event(mailbox: MessageBox, order: OrderState, body: EventBody) -
 def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str, object]) -> None:
     """Lower the price by the part of a refund that is not due, so that the buyer does not owe it again.
 
-    Call it before sending the `refund` event.
+    Call it before sending the `refund` event, which runs the order's handler for both.
     """
     with suppress(ProtocolError):  # sending the refund reports it
         if (amendment := drafts.build_refund_discount(order, refund)) is not None:
@@ -125,7 +125,9 @@ def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str,
                 amendment = drafts.mark_goodwill(amendment)
             if isinstance(paid_ms := refund.get("paid_ms"), int):
                 amendment["booked_ms"] = to_entered_ms(paid_ms, mailbox.context.config.zone)
-            send_seller_event(mailbox, order, amendment)
+            # The handler would take the discount for a refund that is still due, and return it to prepaid credit.
+            with mailbox.pause(order.history[0].message.thread_id):
+                send_seller_event(mailbox, order, amendment)
 
 
 def _record(

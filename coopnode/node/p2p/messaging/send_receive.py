@@ -154,7 +154,7 @@ class MessageBox:
         self.recovered_threads: dict[bytes, int] = {}
         """Threads with messages recovered after a restore, mapped to the local sequence number of the first."""
         self.paused_threads: set[bytes] = set()
-        """Threads whose handlers this mailbox does not run, because they are being merged."""
+        """Threads whose handlers this mailbox does not run, for example because they are being merged."""
 
     @property
     def can_send(self) -> bool:
@@ -251,6 +251,16 @@ class MessageBox:
             self._pending_threads.remove((kind, thread_id))
         self._pending_threads.insert(0 if urgent else len(self._pending_threads), (kind, thread_id))
         self._run_handlers()
+
+    @contextmanager
+    def pause(self, thread_id: bytes) -> Iterator[None]:
+        """Send without running a thread's handler. The caller must send or dispatch again afterward."""
+        previous = self.paused_threads
+        self.paused_threads = previous | {thread_id}
+        try:
+            yield
+        finally:
+            self.paused_threads = previous
 
     def run_timers(self) -> None:
         """Run the handlers of threads whose timer (`MessageTable.set_timer`) has run out."""
