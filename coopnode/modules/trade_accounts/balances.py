@@ -13,12 +13,12 @@ from contextlib import suppress
 from datetime import tzinfo
 from typing import Any
 
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import to_entered_ms
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable, TradeOrderRow
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -184,10 +184,23 @@ def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
         _offset_refunds(mailbox, entry)
 
 
-def take_back_credit(mailbox: MessageBox, customer_id: bytes, at_ms: int) -> None:
+def find_top_up(tx: Transaction, customer_id: bytes, amount_minor: int) -> Mapping[str, Any] | None:
+    """Return the message body of a customer's latest top-up of this amount that has not been reversed."""
+    top_ups = []
+    reversal_count = 0
+    for entry in tx.table(TradeAccountTable).list_credits(customer_id):
+        if abs(entry.amount_minor) == amount_minor and (message := load_thread(tx, entry.thread_id).first_message):
+            if entry.amount_minor > 0:
+                top_ups.append(message.body)
+            elif message.body.get("reversal"):
+                reversal_count += 1
+    return top_ups[-1] if len(top_ups) > reversal_count else None
+
+
+def take_back_credit(mailbox: MessageBox, customer_id: bytes, at_ms: int) -> int:
     """Undo payments from prepaid credit, newest order first, until a reversed top-up leaves the credit at zero.
 
-    Raises InvalidInputError if the orders hold too little of it.
+    Returns the amount that the orders cannot give back, by which the credit stays overdrawn.
     """
     table = mailbox.tx.table(TradeAccountTable)
     missing_minor = -table.get_prepaid_minor(customer_id)
@@ -204,8 +217,7 @@ def take_back_credit(mailbox: MessageBox, customer_id: bytes, at_ms: int) -> Non
                 body = _build_credit_event(order, OrderEventKind.CONFIRM_PAYMENT, -amount_minor)
                 recording.send_seller_event(mailbox, order, body | {"paid_ms": paid_ms})
                 missing_minor -= amount_minor
-    if missing_minor > 0:
-        raise InvalidInputError("This is more than the customer's prepaid credit and the orders that it has paid.")
+    return max(0, missing_minor)
 
 
 def _offset_refunds(mailbox: MessageBox, entry: CreditEntryRow) -> None:
@@ -279,10 +291,11 @@ def build_statement(tx: Transaction, customer_id: bytes) -> Json:
         for number, due_ms, amount_minor in json.loads(row.invoices):
             invoices[due_ms, number] += amount_minor
     rows = [[number, due_ms, min(minor, MAX_PRICE_MINOR)] for (due_ms, number), minor in sorted(invoices.items())]
+    prepaid_minor = tx.table(TradeAccountTable).get_prepaid_minor(customer_id)
+    overdrawn_minor = max(0, -prepaid_minor)  # A top-up has bounced after some of it was paid out.
     return {
-        "balance_minor": min(sum(row.balance_minor for row in orders), MAX_PRICE_MINOR),
-        # It is negative while a top-up is being reversed.
-        "prepaid_minor": max(0, tx.table(TradeAccountTable).get_prepaid_minor(customer_id)),
+        "balance_minor": min(sum(row.balance_minor for row in orders) + overdrawn_minor, MAX_PRICE_MINOR),
+        "prepaid_minor": max(0, prepaid_minor),
         "invoices": rows[:MAX_OPEN_INVOICES],
     }
 

@@ -18,7 +18,9 @@ from coopnode.shop.payments.schemas import MANUAL_METHODS, ManualMethod
 _note_option = click.option("--note", default="", help="A message to the customer.")
 _date_option = click.option("--date", default="", metavar="YYYY-MM-DD", help="When the money moved. Default: today.")
 _method_option = click.option(
-    "--method", type=click.Choice(MANUAL_METHODS), default="transfer", show_default=True, help="How the money moved."
+    "--method",
+    type=click.Choice(MANUAL_METHODS),
+    help="How the money moved. Default: transfer, or as in the undone top-up.",
 )
 _reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")
 
@@ -116,10 +118,12 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 @_method_option
 @click.option("--undo", is_flag=True, help="It has bounced or was mistyped. Orders that have used it become unpaid.")
 def top_up(
-    state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod, undo: bool
+    state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod | None, undo: bool
 ) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    request = schemas.AddPrepaidCredit(name, amount, reference=reference, date=date, method=method, is_reversal=undo)
+    request = schemas.AddPrepaidCredit(
+        name, amount, reference=reference, date=date, method=method or "", is_reversal=undo
+    )
     _print_customer(state.execute(request))
 
 
@@ -129,9 +133,13 @@ def top_up(
 @_reference_option
 @_date_option
 @_method_option
-def pay_back(state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod) -> None:
+def pay_back(
+    state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod | None
+) -> None:
     """Record that you have paid back unused prepaid credit."""
-    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference, date=date, method=method)
+    request = schemas.AddPrepaidCredit(
+        name, amount, is_repayment=True, reference=reference, date=date, method=method or ""
+    )
     _print_customer(state.execute(request))
 
 

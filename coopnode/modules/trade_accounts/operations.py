@@ -13,6 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.i18n import to_entered_ms
 from coopnode.common.inputs import parse_period_ms
 from coopnode.common.money import format_money, parse_price_input
+from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves, views
 from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
@@ -213,27 +214,39 @@ def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepai
     if not amount_minor:
         raise InvalidInputError("Enter an amount above zero.").for_field("amount")
     if request.is_repayment and not request.is_reversal and amount_minor > prepaid_minor:
-        limit = format_money(prepaid_minor, account.currency)
+        limit = format_money(max(0, prepaid_minor), account.currency)
         raise InvalidInputError("Enter an amount above zero and up to {limit}.", limit=limit).for_field("amount")
     sign = -1 if request.is_repayment or request.is_reversal else 1
     fields = {"amount_minor": sign * amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
-    if request.method not in ("", "transfer"):
-        home = account.home or context.member_id
-        if home != context.member_id and context.require_state().get_supported_version(home) < 2:
-            raise InvalidInputError(
-                "The customer's site must upgrade to coopnode 0.4 first. Until then, it knows only bank transfers."
-            ).for_field("method")
-        fields["method"] = request.method
+    top_up = balances.find_top_up(tx, account.customer_id, amount_minor) if request.is_reversal else None
+    method = request.method or (top_up or {}).get("method", "transfer")
+    fields |= _build_version_2_fields(context, account, method, is_reversal=request.is_reversal)
     now_ms = context.env.now_ms()
     if (paid_ms := parse_payment_time(request.date, now_ms, context.config.zone)) != now_ms:
         fields["revision"] = to_entered_ms(paid_ms, context.config.zone)
     latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
     if request.is_reversal:  # Afterward, or the credit that an order gives back would pay it again.
-        balances.take_back_credit(mailbox, account.customer_id, paid_ms)
+        overdrawn_minor = balances.take_back_credit(mailbox, account.customer_id, paid_ms)
+        # Only a whole top-up can bounce. Any other amount that leaves a debt is mistyped or entered twice.
+        if overdrawn_minor and top_up is None:
+            raise InvalidInputError("This is more than the customer's prepaid credit and the orders that it has paid.")
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
+
+
+def _build_version_2_fields(context: NodeContext, account: TradeAccountRow, method: str, *, is_reversal: bool) -> Json:
+    """Return the fields of a `credit` message that a site on 0.3 would reject."""
+    fields: Json = {} if method == "transfer" else {"method": method}
+    home = account.home or context.member_id
+    if home == context.member_id or context.require_state().get_supported_version(home) >= 2:
+        return fields | ({"reversal": True} if is_reversal else {})
+    if fields:
+        raise InvalidInputError(
+            "The customer's site must upgrade to coopnode 0.4 first. Until then, it knows only bank transfers."
+        ).for_field("method")
+    return {}
 
 
 def issue_invoice(

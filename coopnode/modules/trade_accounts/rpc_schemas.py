@@ -208,7 +208,7 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
     date: str = ""
     """When the money moved, as YYYY-MM-DD, if not today."""
     method: ManualMethod = ""
-    """How it moved, if not by bank transfer."""
+    """How it moved. By default, by bank transfer, or like the top-up that is reversed."""
     is_reversal: bool = False
     """A top-up has bounced or was mistyped. Like a repayment, but orders that have used it become unpaid."""
 

@@ -143,7 +143,12 @@ class _TradeAccounts(CustomerAccounts):
             reference += f"/{len(earlier)}" if earlier else ""
             amount = format_amount(abs(change), currency)
             request = AddPrepaidCredit(
-                account.customer_id.hex(), amount, reference=reference, date=day, is_reversal=change < 0
+                account.customer_id.hex(),
+                amount,
+                reference=reference,
+                date=day,
+                method="transfer",
+                is_reversal=change < 0,
             )
             operations.add_credit(self._tx, context, request)
         return account.customer_id

@@ -225,7 +225,7 @@ class TradeAccountTable(FeatureTable):
         return self._select(CreditEntryRow, f"{condition} ORDER BY at_ms, thread", parameters)
 
     def get_prepaid_minor(self, customer_id: bytes) -> int:
-        """Return a customer's prepaid credit that no order has used."""
+        """Return a customer's prepaid credit that no order has used. It is negative if overdrawn."""
         paid = "SELECT coalesce(sum(amount_minor), 0) FROM trade_credits WHERE customer_id = ?"
         used = "SELECT coalesce(sum(prepaid_minor), 0) FROM trade_orders WHERE customer_id = ?"
         return self._get_int(paid, (customer_id,)) - self._get_int(used, (customer_id,))

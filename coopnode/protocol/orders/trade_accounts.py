@@ -113,7 +113,7 @@ _SELLER_SCHEMAS: dict[str, tuple[_Fields, _Fields]] = {
     ),
     TradeMessageType.CREDIT: (
         {"amount_minor": _SIGNED_AMOUNT, "currency": records.validate_currency},
-        {"method": _LABEL, "reference": _LABEL},
+        {"method": _LABEL, "reference": _LABEL, "reversal": validation.boolean},
     ),
 }
 

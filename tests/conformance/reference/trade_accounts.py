@@ -58,7 +58,7 @@ OPTIONAL: dict[str, dict[str, Validator]] = {
         "price_list": SHORT_TEXT,
         "vat_id_verified": boolean,
     },
-    "credit": {"method": SHORT_TEXT, "reference": SHORT_TEXT},
+    "credit": {"method": SHORT_TEXT, "reference": SHORT_TEXT, "reversal": boolean},
 }
 
 

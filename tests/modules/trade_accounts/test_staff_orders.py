@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice, SaveCustomer
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.orders.buyer_automation import PriceLimit
@@ -168,3 +171,50 @@ def test_monthly_invoice_states_each_exemption_once(env: OrderEnvironment) -> No
     order = enter_order(env)
     env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)
     assert b">Farm use; No. 320; No. 321<" in load_invoice_file(env, "anna", order["id"])
+
+
+@pytest.mark.parametrize(("paid_back_minor", "refunded_minor"), [(500, 0), (0, 150), (2_000, 1_000)])
+def test_top_up_that_bounces_after_a_payout_leaves_a_debt(
+    env: OrderEnvironment, paid_back_minor: int, refunded_minor: int
+) -> None:
+    add_customer(env, credit_limit="100")
+    change_credit = partial(env.post.execute, "anna", rpc(AddPrepaidCredit), customer=NAME)
+    change_credit(amount="30", method="check")
+    order = enter_order(env)["id"]
+    if paid_back_minor:
+        change_credit(amount=str(paid_back_minor // 100), is_repayment=True)
+    if refunded_minor:
+        env.send_event("anna", order, "refund", amount_minor=refunded_minor, method="cash")
+    change_credit(amount="30", is_reversal=True)
+    # They have had goods and a refund that are worth 10.00 together, and have paid nothing.
+    debt_minor = 1_000 + paid_back_minor
+    assert [get_amount(env, name) for name in ("balance", "prepaid", "available")] == [
+        debt_minor,
+        0,
+        10_000 - debt_minor,
+    ]
+    with pytest.raises(InvalidInputError, match="more than"):
+        change_credit(amount="30", is_reversal=True)
+    payments = env.post.execute("anna", rpc(GetBookReport), period="2027")["tables"]["payments"]["rows"]
+    assert [row["amounts"][0]["minor"] for row in payments if row["labels"] == ["check"]] == [0]
+    change_credit(amount="31")
+    assert (get_amount(env, "balance"), get_amount(env, "prepaid")) == (0, 3_100 - debt_minor)
+
+
+def test_top_up_that_was_paid_back_in_full_can_bounce(env: OrderEnvironment) -> None:
+    account = open_account(env, company=create_credentials(1), credit_limit_minor=5_000)
+    for flags in ({}, {"is_repayment": True}, {"is_reversal": True}):
+        env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="30", **flags)
+    env.post.deliver_all()
+    assert '"balance_minor": 3000' in load_account(env, "bert", account.seller, account.customer_id).statement
+
+
+@pytest.mark.parametrize("amount_minor", [150, 600])
+def test_cash_refund_of_a_prepaid_order_does_not_touch_the_credit(env: OrderEnvironment, amount_minor: int) -> None:
+    add_customer(env)
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer=NAME, amount="30")
+    order = enter_order(env)["id"]
+    env.send_event("anna", order, "refund", amount_minor=amount_minor, method="cash")
+    view = env.view_order("anna", order)
+    assert [view[name]["minor"] for name in ("paid", "refunded", "balance_due")] == [1_000, amount_minor, 0]
+    assert get_amount(env, "prepaid") == 2_000
