@@ -38,6 +38,7 @@ def build_trade_account_vectors() -> list[Vector]:
     own = {"type": "application", "customer": ANNA[:20], "revision": NOW_MS}
     move = sign("move")
     terms = to_bert("terms", **TERMS)
+    repayment = to_bert("credit", amount_minor=-500, currency="EUR")
     statement = to_bert("statement", balance_minor=950, prepaid_minor=0, invoices=[["2027-00001", NOW_MS, 950]])
     close = {"type": "close", "customer": move["customer"], "revision": NOW_MS}
     confirm = close | {"type": "confirm", "candidate": CLEO[:20]}
@@ -92,5 +93,6 @@ def build_trade_account_vectors() -> list[Vector]:
         make("negative credit limit", "at least 0", "out_of_range", terms | {"credit_limit_minor": -1}),
         make("terms with an unknown field", "exactly these fields", "wrong_shape", terms | {"discount": 1}),
         make("statement", "one open invoice", "ok", statement),
-        make("repayment", "a negative amount", "ok", to_bert("credit", amount_minor=-500, currency="EUR")),
+        make("repayment", "a negative amount", "ok", repayment),
+        make("bounced check", "a reversal", "ok", repayment | {"method": "check", "reversal": True}),
     ]
