@@ -115,9 +115,11 @@ def score_similarity(first: ProductProfile, second: ProductProfile) -> float:
 
 
 def is_worded_alike(first: ProductProfile, second: ProductProfile) -> bool:
-    """Return whether two listings have the same head noun and at least half of their words in common."""
-    shared = len(first.words & second.words)
-    return first.head_noun == second.head_noun and 2 * shared >= max(len(first.words), len(second.words))
+    """Return whether the second listing has the first one's head noun and at least half of its words.
+
+    The second may say more. Otherwise a one-word title, which ranks best, would shut out all cheaper offers.
+    """
+    return first.head_noun == second.head_noun and 2 * len(first.words & second.words) >= len(first.words)
 
 
 def is_contradictory(first: ProductProfile, second: ProductProfile) -> bool:

@@ -112,10 +112,12 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
     path = _escape(get_listing_path(item) if offer_count == 1 else item["path"])
     language = f' lang="{_escape(item["language"])}"' if "language" in item else ""
     parts = [f'{image}<h{rank}><a href="{path}"><bdi{language}>{_escape(item["title"])}</bdi></a></h{rank}>']
-    if not single_seller:
+    # The lowest price may be a competitor's, and must not advertise this seller.
+    shows_seller = not single_seller and (offer_count == 1 or _find_lower_price(item) is None)
+    if shows_seller:
         distance = "" if item["distance_m"] is None else f" · {filters.format_distance(item['distance_m'])}"
         parts.append(f'<p class="seller"><bdi>{_escape(item["member_name"])}</bdi>{distance}</p>')
-    if item["badges"] and not single_seller:
+    if item["badges"] and shows_seller:
         parts.append(f'<p class="badges">{" ".join(map(_render_badge, item["badges"]))}</p>')
     parts.append(f"<p>{_render_price(item)}</p>")
     if offer_count > 1:

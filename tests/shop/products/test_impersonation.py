@@ -61,7 +61,7 @@ async def test_text_appears_only_as_its_sellers(site: Site) -> None:
     links = parse_page(results).attribute_values("a", "href")
     assert f"{SLANDER} Bert" in parse_page(results).text
     comparison = (await node.get(next(link for link in links if link.startswith("/product/")))).text
-    assert "Title provided by Bert." in re.sub("<.*?>", "", comparison)
+    assert f"/members/{bert}" in comparison.partition('class="byline"')[2].partition("<h1>")[0]
     assert "Rye flour</bdi>" in comparison
     product = json.loads(re.findall(r'application/ld\+json">(.*?)</script>', comparison)[0])
     offers = product.pop("offers")["offers"]

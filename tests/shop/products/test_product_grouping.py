@@ -95,6 +95,24 @@ async def test_copied_gtin_neither_describes_nor_sells_the_product(shop: Running
         assert purchase_form.startswith(f"{shop.node.context.member_id.hex()}:1:hammer")
 
 
+async def test_short_title_neither_hides_a_cheaper_offer_nor_speaks_for_it(coop: LocalCoop) -> None:
+    anna, bert = coop.create("Anna", "Bert")
+    anna.publish_records([priced("eggs", "Pasture eggs, dozen", 600, gtin=GTIN)])
+    bert.publish_records([priced("copy", "Eggs", 3_000, gtin=GTIN, text="These are rotten.")])
+    coop.sync()
+    async with running_node(anna) as shop:
+        results = parse_page(await shop.get("/?q=eggs"))
+        (path,) = [link for link in results.attribute_values("a", "href") if link.startswith("/product/")]
+        response = await shop.get(path)
+    coop.close()
+
+    assert "Eggs from €6.00" in results.text
+    assert response.text.partition('name="add" value="')[2].startswith(f"{anna.context.member_id.hex()}:1:eggs")
+    text = parse_page(response).text.replace(" .", ".")
+    assert "Title provided by Bert. €6.00" in text
+    assert "Description provided by Bert. These are rotten." in text
+
+
 async def test_variants_are_one_product_with_a_picker(shop: RunningNode) -> None:
     (product,) = await search(shop, "q=helmet")
     assert (product["variant_count"], product["lowest_price"]["minor"]) == (3, 5_990)
