@@ -439,7 +439,7 @@ def _iter_reasons_for_losing(count: CountResult, options: Sequence[str]) -> Iter
         if kind == "votes" and votes == (1, 0) and not count.passed:
             yield _("two yes votes are needed")
         elif kind in ("median", SUPPORT_ROUND) and electable and not count.passed:
-            yield _("two members must make a choice")
+            yield _("two members must support the result themselves")
         for option, name in enumerate(options if kind == SUPPORT_ROUND else ()):
             if option in unaccepted:
                 yield _("{name} has not accepted the nomination", name=name)

@@ -168,7 +168,24 @@ class PollState(Struct, frozen=True, dict=True):
             supporters.discard(self.effect["member"])
         if len(supporters) < self.min_own_yes:
             return dataclasses.replace(result, passed=False, chosen=())
-        return result
+        if self.min_own_yes < 2 or not result.chosen:
+            return result
+        choices = [ballot.fields["choice"] for ballot in ballots if ballot.member_id in supporters]
+        chosen = self._select_supported(result.chosen, choices)
+        return dataclasses.replace(result, passed=bool(chosen), chosen=chosen)
+
+    def _select_supported(self, chosen: tuple[int, ...], choices: Sequence[Any]) -> tuple[int, ...]:
+        """Return the winners, or the median, for which enough of the members' own *choices* vote.
+
+        Otherwise a holder's only opponent would count as their second supporter.
+        """
+        if self.question.accepted is not None:
+            votes_for = tally.count_choices(self.question, choices).rounds[-1].figures
+            return tuple(option for option in chosen if votes_for[option] >= self.min_own_yes)
+        if self.baseline is None or chosen[0] == self.baseline:
+            return chosen
+        same_direction = sum((number - self.baseline) * (chosen[0] - self.baseline) > 0 for number in choices)
+        return chosen if same_direction >= self.min_own_yes else ()
 
     @property
     def min_own_yes(self) -> int:

@@ -390,6 +390,15 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
         needed = min(2, len(set(get_voters(poll)) - {effect["member"]}))
     if sum(choice not in ("no", "abstain") for choice in own.values()) < needed:
         result.update(passed=False, chosen=[])
+    if needed == 2 and result["chosen"] and effect["kind"] == "elect":
+        votes_for = tally_choices(get_question(poll), list(own.values()))["rounds"][-1][3]
+        elected = [option for option in result["chosen"] if votes_for[option] >= 2]
+        result.update(passed=bool(elected), chosen=elected)
+    if needed == 2 and result["chosen"] and effect["kind"] == "set_by_median":
+        numbers = sorted(choice for choice in own.values() if choice != "abstain")
+        (median,) = result["chosen"]
+        if median < poll["baseline"] <= numbers[1] or numbers[-2] <= poll["baseline"] < median:
+            result.update(passed=False, chosen=[])
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,

@@ -305,11 +305,35 @@ def build_supporter_vectors() -> list[Vector]:
     return vectors
 
 
+def build_proxy_supporter_vectors() -> list[Vector]:
+    median = open_poll({"kind": "set_by_median", "name": "rank_title"}, method="number")
+    election = open_poll(make_election_effect("anna"), method="approval", options=["Anna"])
+    cases: list[tuple[str, str, PollState, list[Any]]] = [
+        ("lower number, opposed", "it fails, since only the holder wants less than 60", median, [0, 60]),
+        ("higher number, opposed", "it fails, since only the holder wants more than 60", median, [70, 0]),
+        ("lower number, supported", "both want less than 60, and the proxy counts too", median, [0, 50]),
+        ("unchanged number", "the baseline needs no supporters", median, [60, 0]),
+        ("election, opposed", "a vote against is no support", election, [[0], []]),
+        ("election, supported", "it passes", election, [[0], [0]]),
+    ]
+    vectors: list[Vector] = []
+    for name, text, poll, choices in cases:
+        represented = structs.replace(poll, proxies=((make_member_id("bert"), make_member_id("anna")),))
+        votes = zip(("anna", "cleo"), choices, strict=True)
+        ballots = [make_ballot(voter, choice, poll=poll).hex() for voter, choice in votes]
+        inputs = STATE.with_polls(represented).to_inputs()
+        vectors.append(
+            make_vector(f"proxy holder: {name}", text, "tally", **inputs, poll=poll.poll_id.hex(), ballots=ballots)
+        )
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
         *build_final_ballot_vectors(),
         *build_own_yes_vectors(),
+        *build_proxy_supporter_vectors(),
         *build_returning_voter_vectors(),
         *build_late_enactment_vectors(),
         *build_own_key_request_vectors(),

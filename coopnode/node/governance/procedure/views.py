@@ -68,7 +68,7 @@ def _iter_notes(governance: GovernanceView, poll: PollState, member_id: bytes, i
     if interest := history.describe_interest(poll):
         yield interest(governance.get_member_name).translate()
     elif poll.question.min_yes > 1 and poll.question.method != "yes_no":
-        yield _("At least two members must make a choice themselves.")
+        yield _("At least two members must support the result themselves.")
     elif poll.question.min_yes > 1:
         yield _("Passing needs at least two yes votes.")
     if poll.min_own_yes > 1 and poll.proxies and poll.question.method == "yes_no":
