@@ -44,6 +44,12 @@ RELAY_POLL_INTERVAL_S = 300.0
 LONG_POLL_TIMEOUT_S = 25
 """How long a relay may hold a long-poll request open."""
 RETRY_DELAY_S = 5.0
+RECONNECT_PERIOD_MS = 60_000
+"""How long after a member has connected their messages are retried without backoff.
+
+A member behind a router connects before their relay can pass on a call, so the first attempt often fails.
+"""
+RECONNECT_RETRY_MS = 10_000
 MAINTENANCE_INTERVAL_S = 60.0
 STARTUP_MAINTENANCE_RUNS = 12
 """Number of maintenance runs at the short interval after startup."""
@@ -62,7 +68,8 @@ class MessageDeliveryService:
         self._deliveries: dict[bytes, asyncio.Task[None]] = {}
         """Deliveries in progress, by member ID."""
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_DELIVERIES)
-        self._connected_peers: frozenset[bytes] = frozenset()
+        self._connected_at_ms: dict[bytes, int] = {}
+        """When each connected member was first seen, by the monotonic clock."""
         self._next_due_ms: int | None = 0
         """When the next delivery is due, if known."""
         self._poll_relays = asyncio.Event()
@@ -152,11 +159,12 @@ class MessageDeliveryService:
         connected = frozenset(self._host.get_connections())
         if context.coop is None:
             return
-        if reconnected := connected - self._connected_peers:  # retry immediately for peers that have reconnected
+        if reconnected := connected.difference(self._connected_at_ms):  # retry immediately for these
             if await self._host.write_without_sync(lambda tx: sum(map(tx.messages.retry_now, reconnected))):
                 self._next_due_ms = 0
             self._poll_relays.set()
-        self._connected_peers = connected
+        now_ms = context.env.monotonic_ms()
+        self._connected_at_ms = {member_id: self._connected_at_ms.get(member_id, now_ms) for member_id in connected}
         if self._next_due_ms is None or 0 < self._next_due_ms - context.env.now_ms() <= MAX_BACKOFF_MS:
             return  # a delay beyond the maximum backoff means that the clock was set back, and is not honored
         wake_count = self._wake_count
@@ -192,8 +200,11 @@ class MessageDeliveryService:
                 except (PeerRequestError, ProtocolError) as error:
                     error_message = str(error)
                     relay_counts = await self._send_to_relays(batch)
+                    max_wait_ms = self._get_max_backoff_ms(batch.member_id)
                     await self._host.write_without_sync(
-                        lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
+                        lambda tx: outbox.record_unreachable(
+                            tx, context, batch, error_message, relay_counts, max_wait_ms=max_wait_ms
+                        )
                     )
             if context.has_left or context.require_coop().is_former_member(batch.member_id):
                 await contact_exchange.exchange_contacts(self._host, self._client, batch, results)
@@ -204,6 +215,12 @@ class MessageDeliveryService:
             del self._deliveries[batch.member_id]
             if has_more:
                 self.wake()
+
+    def _get_max_backoff_ms(self, member_id: bytes) -> int:
+        connected_at_ms = self._connected_at_ms.get(member_id)
+        if connected_at_ms is None or self._host.context.env.monotonic_ms() - connected_at_ms > RECONNECT_PERIOD_MS:
+            return MAX_BACKOFF_MS
+        return RECONNECT_RETRY_MS
 
     async def _send_to_relays(self, batch: DeliveryBatch) -> list[int]:
         """Send messages to an offline recipient's relay nodes. Return, per message, how many relays stored it."""

@@ -179,7 +179,13 @@ def record_delivery_results(
 
 
 def record_unreachable(
-    tx: Transaction, context: NodeContext, batch: DeliveryBatch, error_message: str, relay_counts: Sequence[int]
+    tx: Transaction,
+    context: NodeContext,
+    batch: DeliveryBatch,
+    error_message: str,
+    relay_counts: Sequence[int],
+    *,
+    max_wait_ms: int = MAX_BACKOFF_MS,
 ) -> None:
     """Reschedule a batch of messages whose recipient was unreachable.
 
@@ -192,7 +198,7 @@ def record_unreachable(
         if entry.receipt is not None and relay_count:
             tx.messages.mark_delivered(entry.message_id, entry.member_id, None)
         else:
-            retries.append(apply_backoff(entry, now_ms, error_message))
+            retries.append(apply_backoff(entry, now_ms, error_message, max_wait_ms))
     _save_retries(tx, retries)
 
 
@@ -206,9 +212,11 @@ def is_stored_by_relay(result: tuple[str, bytes]) -> bool:
     return result[0] == STORED
 
 
-def apply_backoff(entry: OutboxEntry, now_ms: int, error_message: str) -> OutboxEntry:
+def apply_backoff(
+    entry: OutboxEntry, now_ms: int, error_message: str, max_wait_ms: int = MAX_BACKOFF_MS
+) -> OutboxEntry:
     """Return a copy of an outbox entry with its next delivery attempt delayed by capped exponential backoff."""
-    wait_ms = min(INITIAL_BACKOFF_MS << min(entry.attempts, 20), MAX_BACKOFF_MS)
+    wait_ms = min(INITIAL_BACKOFF_MS << min(entry.attempts, 20), max_wait_ms)
     return replace(entry, next_attempt_ms=now_ms + wait_ms, attempts=entry.attempts + 1, last_error=error_message[:500])
 
 
