@@ -117,8 +117,11 @@ def export_bill(tx: Transaction, context: NodeContext, request: schemas.ExportBi
     """Return an archived file."""
     documents = service.list_documents(tx, context)
     ids = [row.thread_id for row in documents if request.document in (row.number, row.thread_id.hex())]
-    if len(ids) != 1 or not (file := service.load_attachment(tx, ids[0], DocumentFormat(request.format))):
-        raise NotFoundError("No single stored document is '{text}'. Use its ID.", text=truncate_input(request.document))
+    text = truncate_input(request.document)
+    if len(ids) > 1:
+        raise NotFoundError("Several documents have the number '{text}'. Use the ID.", text=text)
+    if not ids or not (file := service.load_attachment(tx, ids[0], DocumentFormat(request.format))):
+        raise NotFoundError("This node has no file for '{text}'. Ask the member who issued it.", text=text)
     return schemas.BillFile(*file)
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
 from coopnode.node.governance.labels import describe_effect, format_duration
+from coopnode.node.governance.offices import get_terms
 from coopnode.node.governance.rpc_schemas import OperatorAlert
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.state import fork_report, key_acceptance, refusals, sheet_replacement
@@ -29,10 +30,10 @@ from coopnode.protocol.governance import effects, statements, versions
 from coopnode.protocol.governance.actions.poll_lifecycle import count_required_seconds
 from coopnode.protocol.governance.charter import EXPULSION
 from coopnode.protocol.governance.member_effects import get_open_appeals
-from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+from coopnode.protocol.treasury.journal import TREASURER_OFFICE
 
 TERM_WARNING_MS = 30 * DAY_MS
 """How long before the end of a term the warning appears."""
@@ -297,7 +298,7 @@ def _format_low_disk_warning() -> str:
 def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
     """Return a warning if the elected tellers' term ends soon and no election is open."""
     until_ms = state.elected_until_ms
-    if not until_ms or now_ms < until_ms - TERM_WARNING_MS or any(map(_is_teller_election, state.polls.values())):
+    if not until_ms or now_ms < until_ms - TERM_WARNING_MS or _has_election(state, effects.TELLERS_OFFICE):
         return None
     return _(
         "The term of the members who were elected to record decisions ends on {moment}: propose an election with "
@@ -312,11 +313,30 @@ def is_losing_second_teller(state: CoopState) -> bool:
     remaining = state.regular_candidates - leaving
     if not (len(remaining) == 1 < len(state.regular_candidates) and state.standby_candidates - leaving):
         return False
-    return not any(map(_is_teller_election, state.polls.values()))
+    return not _has_election(state, effects.TELLERS_OFFICE)
 
 
-def _is_teller_election(poll: PollState) -> bool:
-    return bool(poll.effect["kind"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
+def get_treasurer_warning(tx: Transaction, context: NodeContext) -> str | None:
+    """Return a warning if the treasurer's office is about to be vacant, or has become so, and no election is open.
+
+    A co-op that charges no fee, or never had a treasurer, may leave the office vacant.
+    """
+    state = context.require_state()
+    if not context.is_member or _has_election(state, TREASURER_OFFICE):
+        return None
+    until_ms = max((until_ms for _holder, until_ms in state.offices.get(TREASURER_OFFICE, ())), default=0)
+    remaining_ms = until_ms - context.env.now_ms()
+    if remaining_ms > TERM_WARNING_MS:
+        return None
+    if remaining_ms > 0:
+        return _("The treasurer's term ends on {moment}. Propose an election.", moment=format_datetime(until_ms))
+    if state.policy["fee_bp"] and get_terms(tx, context.require_coop(), TREASURER_OFFICE):
+        return _("The co-op has no treasurer, so nobody can record payments. Propose an election.")
+    return None
+
+
+def _has_election(state: CoopState, office: str) -> bool:
+    return any(poll.effect["kind"] == "elect" and poll.effect["office"] == office for poll in state.polls.values())
 
 
 def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | None:

@@ -16,7 +16,12 @@ from coopnode.node.catalog.queries import CatalogReader, format_profile
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import MAX_SHOP_PAGES, CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
-from coopnode.node.governance.operator_alerts import get_alerts, get_term_end_warning, is_losing_second_teller
+from coopnode.node.governance.operator_alerts import (
+    get_alerts,
+    get_term_end_warning,
+    get_treasurer_warning,
+    is_losing_second_teller,
+)
 from coopnode.node.governance.views import GovernanceView
 from coopnode.node.runtime import rpc_schemas
 from coopnode.node.runtime.backups import holder
@@ -90,7 +95,7 @@ def _list_recovery_warnings(tx: Transaction, context: NodeContext) -> list[str]:
 
 
 def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:
-    """Return warnings if this member is dormant (cannot vote), members are leaving or the tellers' term is ending."""
+    """Return warnings if this member is dormant (cannot vote), members are leaving or a term is ending."""
     if context.coop is None:
         return []
     state = context.coop.state
@@ -124,6 +129,8 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
         )
     if term_warning := get_term_end_warning(state, context.env.now_ms()):
         warnings.append(term_warning)
+    if treasurer_warning := get_treasurer_warning(tx, context):
+        warnings.append(treasurer_warning)
     return warnings
 
 

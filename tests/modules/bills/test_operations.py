@@ -219,6 +219,14 @@ def test_transfer_from_before_a_restore_waits(env: OrderEnvironment, name: str, 
     assert (row["review_reason"], get_bill(env, name)["outstanding"]["minor"]) == ("before_restore", 0)
 
 
+def test_new_treasurer_is_told_where_earlier_invoices_are(env: OrderEnvironment) -> None:
+    sell(env)
+    number = issue(env, "cara", tax="7", **PARTY)
+    appoint_treasurer(env.net, "bert")
+    with pytest.raises(NotFoundError, match="Ask the member who issued it"):
+        download(env, "bert", number)
+
+
 def test_american_coop_invoices_with_and_without_an_account(env: OrderEnvironment) -> None:
     party = {"name": "Lone Star", "address": "1 Elm St", "postcode": "78701", "city": "Austin", "country": "US"}
     env.net.clock.tick(1)

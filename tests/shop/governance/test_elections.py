@@ -1,4 +1,4 @@
-"""Tests for candidate names in elections and for warnings before the tellers' term ends."""
+"""Tests for candidate names in elections and for warnings before a term ends."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.notifications.scheduler import get_due_reminders, mark_reminder_sent
+from tests.shop.treasury.treasury_coop import set_policy
 from tests.support.dashboard import get_tasks
 from tests.support.member_names import publish_names
 from tests.support.members import InMemoryCoop, sign_statement
@@ -70,6 +71,32 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     minutes = json.dumps(net.run_operation("anna", rpc(GetMinutes)))
     assert "first choices: cora 3, bert 0; selected: cora" in minutes
     assert "cora takes office: board" in minutes
+
+
+def test_members_are_warned_until_they_have_a_treasurer_again(net: InMemoryCoop) -> None:
+    names = ("anna", "bert", "cara")
+    net.create_coop(*names)
+    context = net["anna"].context
+
+    def list_warnings() -> list[str]:
+        warnings: list[str] = net.run_operation("anna", rpc(GetStatus))["warnings"]
+        assert warnings == [text for text in get_tasks(context) if "treasurer" in text]
+        return warnings
+
+    set_policy(net, "fee_bp", 200)
+    assert list_warnings() == [], "they never had one"
+    effect = {"kind": "elect", "office": "treasurer", "candidates": ["bert"], "term_ms": 40 * DAY_MS}
+    run_poll(net, dict.fromkeys(names, "bert"), effect=effect, secret=False)
+    assert list_warnings() == []
+    net.clock.tick(15 * 24 * 60)
+    assert "The treasurer's term ends on" in list_warnings()[0]
+    net.clock.tick(30 * 24 * 60)
+    assert "has no treasurer" in list_warnings()[0]
+    advance_time(net, 9)
+    assert "treasurer" not in get_coop_state(net).offices
+    assert "has no treasurer" in list_warnings()[0]
+    open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
+    assert list_warnings() == []
 
 
 def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,11 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import MemberSchema
 from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.node.governance.members.rpc_schemas import ReconnectToCoop
-from coopnode.node.governance.operator_alerts import get_term_end_warning, is_losing_second_teller
+from coopnode.node.governance.operator_alerts import (
+    get_term_end_warning,
+    get_treasurer_warning,
+    is_losing_second_teller,
+)
 from coopnode.node.governance.procedure.views import iter_pending_amendments
 from coopnode.node.governance.views import GovernanceView
 from coopnode.node.inventory import operations as inventory_operations
@@ -184,6 +188,8 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
         yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
     if get_term_end_warning(state, context.env.now_ms()):
         yield MemberTask(_("A term of office ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
+    if warning := get_treasurer_warning(tx, context):
+        yield MemberTask(warning, 1, "/admin/propose", "governance:vote")
     if is_losing_second_teller(state):
         text = _("Soon only one member will record decisions. Propose an election.")
         yield MemberTask(text, 1, "/admin/propose", "governance:vote")
