@@ -173,6 +173,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
     """
     from coopnode.node.governance import parsing as governance_parsing
 
+    fields["skus"] = state.find_skus(fields["skus"])
     request = rpc_schemas.GrantLicense(
         commission_bp=parse_percentage(commission),
         until_ms=int(time.time() * 1_000) + governance_parsing.parse_duration(duration) if duration else None,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from datetime import tzinfo
 from functools import cached_property, wraps
@@ -50,6 +50,21 @@ class CliContext(Struct, frozen=True, dict=True):
             return None
         return config.zone if config.time_zone else None
 
+    @cached_property
+    def _passphrases(self) -> dict[bytes, str | None]:
+        """By the key file's contents, which a command such as `recover` can replace between two operations."""
+        return {}
+
+    def _get_passphrase(self) -> str | None:
+        """Ask once, however many operations a command runs."""
+        try:
+            keys = self.data_dir.keys.read_bytes()
+        except OSError:
+            keys = b""  # reported when the keys are loaded
+        if keys not in self._passphrases:
+            self._passphrases[keys] = get_key_passphrase(self.data_dir)
+        return self._passphrases[keys]
+
     def load_config(self) -> NodeConfig:
         """Read the node's settings."""
         from coopnode.common.config import load_config  # `--help` must import only click
@@ -62,9 +77,7 @@ class CliContext(Struct, frozen=True, dict=True):
 
         Raises NodeError if the data directory has no node.
         """
-        client = connect(
-            self.data_dir, lambda: get_key_passphrase(self.data_dir) if key_passphrase is None else key_passphrase
-        )
+        client = connect(self.data_dir, self._get_passphrase if key_passphrase is None else lambda: key_passphrase)
         with closing(client):
             yield client
 
@@ -72,6 +85,17 @@ class CliContext(Struct, frozen=True, dict=True):
         """Run one RPC operation on the node and return its result."""
         with self.open_client() as client:
             return client.execute(request)
+
+    def find_skus(self, texts: Iterable[str]) -> tuple[str, ...]:
+        """Return the member's own SKUs for what was typed, in any letter case; see `inventory.lookup.find_sku`."""
+        from coopnode.node.inventory.rpc_schemas import FindSkus  # `--help` must import only click
+
+        request = FindSkus(list(texts))
+        return tuple(self.execute(request).skus) if request.texts else ()
+
+    def find_sku(self, text: str) -> str:
+        """Like `find_skus`, for one."""
+        return self.find_skus([text])[0]
 
     def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an RPC operation that sends data to other members, and warn if the node is not running."""

@@ -26,6 +26,7 @@ def add_operation(
     *examples: str,
     name: str = "",
     broadcast: bool = False,
+    sku_field: str = "",
 ) -> None:
     """Add the command that runs an operation. Its help is the request's docstring; see also `common.inputs`.
 
@@ -37,9 +38,13 @@ def add_operation(
         examples: As for `add_command`.
         name: The command's name, if it is not the last part of the operation's.
         broadcast: Whether other members wait for it; see `CliContext.execute_and_broadcast`.
+        sku_field: The field that names the member's own products, which can then be typed in any letter case.
     """
 
     def run(state: CliContext, /, **values: Any) -> None:
+        if sku_field:
+            typed = values[sku_field]
+            values[sku_field] = state.find_sku(typed) if isinstance(typed, str) else state.find_skus(typed)
         request = parse_request(request_type, {key: value for key, value in values.items() if value not in (None, ())})
         result = state.execute_and_broadcast(request) if broadcast else state.execute(request)
         output.exit_if_json(result)

@@ -4,7 +4,7 @@ from coopnode.common.features import Manifest
 
 MANIFEST = Manifest(
     "coopnode.node.inventory",
-    operations={"operations": ["stock"], "bulk_actions": ["stock"]},
+    operations={"operations": ["stock"], "bulk_actions": ["stock"], "lookup": ["stock"]},
     admin_api=["rpc_schemas"],
     jobs={"product_states": ["price_change"]},
 )

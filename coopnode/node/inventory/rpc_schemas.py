@@ -231,6 +231,19 @@ class GetInventoryItem(RpcRequest[InventoryItemDetails], tag="stock.show"):
     sku: str
 
 
+class FoundSkus(Struct):
+    """A SKU for each text, in the same order. A text that names no single product is unchanged."""
+
+    skus: list[str]
+
+
+class FindSkus(RpcRequest[FoundSkus], tag="stock.find_skus"):
+    """Find the member's SKUs that were typed in any letter case."""
+
+    permission = Permission.PRODUCTS_READ
+    texts: list[str]
+
+
 class ListInventory(RpcRequest[InventoryPage], tag="stock.list"):
     """List the member's listings."""
 

@@ -55,6 +55,7 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
         audience = "mutual"
     else:
         audience = "members"
+    fields["skus"] = state.find_skus(fields["skus"])
     request = rpc_schemas.SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
     if not replace:
         saved = state.execute(rpc_schemas.ListDiscounts()).discounts
@@ -124,6 +125,7 @@ add_operation(
     "Saved the code {result.code}.",
     "SPRING --percent 10 --until 2027-03-31 --max-uses 50",
     name="add-code",
+    sku_field="skus",
 )
 add_operation(discount, rpc_schemas.ListDiscountCodes, _print_codes, name="list-codes")
 add_operation(discount, rpc_schemas.RemoveDiscountCode, "Removed the code {result.code}.", "SPRING", name="remove-code")

@@ -175,6 +175,15 @@ def test_passphrase_prompt_does_not_echo(tmp_path: Path) -> None:
         os.close(ours)
 
 
+def test_command_with_several_operations_prompts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    member = NodeCli(tmp_path)
+    member.invoke("init", "--port", "0", "--passphrase", COOPNODE_PASSPHRASE="horse")
+    monkeypatch.setattr("coopnode.node.cli.context.is_interactive", lambda: True)
+    result = member.invoke("stock", "set", "A1", "3", stdin="horse\nhorse\n")
+    assert "not in your inventory" in result.stderr
+    assert result.stderr.count("Passphrase") == 1
+
+
 @pytest.mark.on_file
 @pytest.mark.parametrize("baseline", ["v001_baseline", "v001_baseline_0123abcd", "other.v001_baseline_0123abcd"])
 def test_database_with_another_baseline_is_refused_and_not_repaired(tmp_path: Path, baseline: str) -> None:

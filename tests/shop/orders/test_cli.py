@@ -296,3 +296,18 @@ def test_quote_that_changes_during_the_confirmation_is_not_placed(
     monkeypatch.setattr("coopnode.shop.orders.cli.order.is_interactive", lambda: True)
     monkeypatch.setattr("click.confirm", requote)
     assert "has changed since you viewed it" in bert.run_failing("order", "place", order)
+
+
+def test_skus_are_accepted_in_any_case_except_to_remove_or_cancel(market: OrderEnvironment) -> None:
+    anna = open_offline_cli(market.net, "anna")
+    assert anna.invoke("stock", "set", "FLOUR", "50").stdout.startswith("flour: 50")
+    assert anna.run_json("stock", "edit", "FLOUR", "--brand", "Mill")["sku"] == "flour"
+    assert anna.run_json("stock", "show", "Flour")["listing"]["brand"] == "Mill"
+    assert anna.run_json("discount", "set", "Sacks", "--percent", "5", "--sku", "FLOUR")["unknown_skus"] == []
+    assert anna.run_json("discount", "add-code", "SPRING", "--percent", "5", "--sku", "FLOUR")["skus"] == ["flour"]
+    number = anna.run_json("order", "create", "FLOUR=3", "--name", "Cleo")["number"]
+    assert anna.run_json("order", "amend", number, "--line", "FLOUR=2")["lines"][0]["sku"] == "flour"
+    assert "No open order needs" in anna.run_failing("order", "shortage", "FLOUR", "0")
+    assert anna.run_json("order", "ship", number, "--line", "FLOUR", "--unpaid")["lines"][0]["fulfilled"] == 2
+    assert "not in your inventory" in anna.run_failing("stock", "remove", "FLOUR")
+    assert "flour is a separate product" in anna.invoke("stock", "add", "FLOUR", "Spelt flour").stderr

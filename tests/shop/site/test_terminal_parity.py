@@ -29,6 +29,7 @@ NOT_CALLED_BY_PAGES = {
     "DuplicateProduct": "The product editor opens the copy as an unsaved form.",
     "ExportOrderDocument": "Order pages download the same documents through `shop.invoices.pages`.",
     "ExportVoteCalendar": "The private calendar link on /admin/rooms has the same dates.",
+    "FindSkus": "The product chooser calls the same function.",
     "GetCoop": "/members, /policy and /admin/membership show the same data.",
     "GetMinutes": "/minutes reads the same summaries.",
     "GetPolicyParameter": "/policy/NAME reads the same history.",

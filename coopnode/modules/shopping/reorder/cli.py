@@ -25,6 +25,7 @@ def set_rule(state: CliContext, sku: str, point: str, *, quantity: int, line: st
     """Reorder a product when its stock drops to POINT."""
     from coopnode.node.cli.commands.inventory import parse_quantity_option
 
+    sku = state.find_sku(sku)
     result = state.execute(SetReorderRule(sku, parse_quantity_option(point), quantity, line))
     output.exit_if_json(result)
     output.print_line(f"When {result.reorder_point} or fewer {sku} are left, reorder: {result.line}")
@@ -50,4 +51,4 @@ def list_rules(state: CliContext, *, shopping_list: bool) -> None:
     output.print_line(f"{low_count} of {output.pluralize(len(result.rules), 'product')} to reorder.")
 
 
-add_operation(reorder, RemoveReorderRule, "Removed the reorder point for {sku}.", "RYE-1KG")
+add_operation(reorder, RemoveReorderRule, "Removed the reorder point for {sku}.", "RYE-1KG", sku_field="sku")

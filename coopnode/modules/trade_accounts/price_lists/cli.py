@@ -95,6 +95,7 @@ def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...]) -
 @click.option("--apply-to-tiers", "applies_to_tiers", is_flag=True, help="Also apply the percentage to price tiers.")
 def add_line(state: CliContext, /, name: str, *, applies_to_tiers: bool, **cells: str) -> None:
     """Add a line to a price list, or replace one with the same conditions."""
+    cells["sku"] = state.find_sku(cells["sku"])
     cells["applies_to_tiers"] = "yes" if applies_to_tiers else ""
     _print_saved(state.execute(schemas.AddPriceListLine(name, cells)))
 

@@ -35,6 +35,7 @@ def set_stock(state: CliContext, sku: str, quantity: str, reason: rpc_schemas.St
     """Set how much of a product is for sale: a quantity, a change such as +5 or -2, `in` or `out`."""
     from coopnode.node.inventory.stock_input import format_quantity, parse_stock_change
 
+    sku = state.find_sku(sku)
     if quantity in ("in", "out"):
         change = rpc_schemas.StockChange(sku, available=quantity == "in")
     else:
@@ -121,7 +122,11 @@ def add_product(
     if quantity and quantity.lstrip().startswith("+"):
         raise click.UsageError("--quantity is the whole stock here. To add to it, use `coopnode stock set SKU +5`.")
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
-    result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli, replace))
+    request = rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli, replace)
+    similar_sku = state.find_sku(sku)
+    result = state.execute(request)
+    if similar_sku != sku:
+        output.print_note(f"{similar_sku} is a separate product. If you meant it, remove {sku} and use `stock edit`.")
     output.print_published(result, f"Saved {sku}.")
 
 
@@ -136,6 +141,7 @@ def edit_product(
     """Change some fields of a product, and keep the others."""
     from coopnode.node.inventory.stock_input import parse_stock_change
 
+    sku = state.find_sku(sku)
     item = next(item for item in state.execute(rpc_schemas.GetProductVariants(sku)).variants if item.sku == sku)
     saved = item.listing
     if options["currency"] and options["price"] is None:
@@ -316,13 +322,17 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
 add_subcommands(inventory)
 
 
+# Needs the exact SKU, or removing "oil" twice would also remove "OIL".
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")
-add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG")
-add_operation(inventory, rpc_schemas.GetStockHistory, _print_history, "RYE-1KG")
-add_operation(inventory, rpc_schemas.SetSalePrice, _print_price, "RYE-1KG 3.50 --until 2027-03-31", "RYE-1KG")
+add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG", sku_field="sku")
+add_operation(inventory, rpc_schemas.GetStockHistory, _print_history, "RYE-1KG", sku_field="sku")
+add_operation(
+    inventory, rpc_schemas.SetSalePrice, _print_price, "RYE-1KG 3.50 --until 2027-03-31", "RYE-1KG", sku_field="sku"
+)
 add_operation(
     inventory,
     rpc_schemas.DuplicateProduct,
     "Saved {new_sku}. Set its stock to sell it.",
     "RYE-1KG SPELT-1KG --title 'Spelt bread'",
+    sku_field="sku",
 )

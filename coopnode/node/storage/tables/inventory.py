@@ -181,6 +181,11 @@ class InventoryTable(Table):
         """Yield the listing keys of the products on sale."""
         return (row[0].encode() for row in self._execute("SELECT sku FROM inventory_index WHERE is_published = 1"))
 
+    def list_sku_candidates(self, text: str) -> list[str]:
+        """Return a superset of the products' SKUs that equal *text* in any letter case. Scans the table."""
+        prefix = to_search_pattern(f"{text} ").removeprefix("%")  # The search text starts with the SKU.
+        return self._list(str, f"SELECT sku FROM inventory_index WHERE {SEARCH_CONDITION} AND {_SCAN}", (prefix,))
+
     def find_next_sku(self, start: str) -> str | None:
         """Return the first SKU from *start* on. It may not be on sale."""
         sql = f"SELECT sku FROM inventory_index WHERE {_IN_EVERY_PART} AND sku >= ? ORDER BY sku LIMIT 1"

@@ -14,6 +14,7 @@ import click
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, parse_discount_input, parse_price_input
+from coopnode.common.skus import match_sku
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, define_command, is_interactive
@@ -145,8 +146,11 @@ def create_order(
     **details: str,
 ) -> None:
     """Enter a phone or counter order for ITEMS (SKU or SKU=QUANTITY)."""
+    typed = [parse_sku_quantity(item) for item in items]
+    skus = state.find_skus(text for text, _ in typed)
     lines = [
-        OrderItemInput(sku=sku, quantity=1 if count is None else count) for sku, count in map(parse_sku_quantity, items)
+        OrderItemInput(sku=sku, quantity=1 if count is None else count)
+        for sku, (_, count) in zip(skus, typed, strict=True)
     ]
     choices = details["shipping"], details["payment"], details["date"], details["code"]
     view = state.execute(
@@ -384,16 +388,21 @@ def amend_order(
     New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
     """
     view = state.execute(GetOrder(name, SELLER))
+    ordered = {line.sku for line in view.lines}
+
+    def find_sku(text: str) -> str:
+        return text if text in ordered else state.find_sku(text)  # An ordered product may have left the catalog.
+
     fee = options["shipping_fee"]
     discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
     changes = OrderChanges(
-        quantities=[_parse_line(line) for line in lines],
+        quantities=[(find_sku(text), quantity) for text, quantity in map(_parse_line, lines)],
         keep_prices=keep_prices,
         prices=dict(_parse_price(price, view.currency) for price in prices),
         shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
         discount_minor=discount_minor,
         discount_bp=discount_bp,
-        discount_sku=options["discount_on"],
+        discount_sku=match_sku(options["discount_on"], ordered),
         remove_discounts=remove_discounts,
         reason=options["reason"],
         restock=restock,

@@ -6,11 +6,13 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 
 import click
+from msgspec.structs import replace
 
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input, parse_tax_rate_input
+from coopnode.common.skus import match_sku
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, F, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
@@ -251,6 +253,9 @@ def issue_invoice(
         data["lines"] = list(_select_lines(state.execute(rpc_schemas.GetOrder(name, SELLER)), "invoice", lines))
     taxes = [StatedTax(sku, parse_tax_rate_input(rate)) for sku, _, rate in (item.rpartition("=") for item in rates)]
     taxes += [StatedTax(sku, None, reason) for sku, _, reason in (item.partition("=") for item in reasons)]
+    if taxes:
+        ordered = _list_ordered_skus(state, name)
+        taxes = [replace(tax, sku=match_sku(tax.sku, ordered)) for tax in taxes]
     billing = BillingDetails(parse_address_options(details, "billing_") or PostalAddress(), details["vat_id"])
     try:
         view = state.execute_and_broadcast(IssueInvoice(name, data, billing, taxes))
@@ -302,7 +307,9 @@ def exempt_order(state: CliContext, name: str, certificate: str, *, exempt_tax: 
 
     Its invoices are voided and issued again. Payments are kept, and tax that was paid becomes a refund due.
     """
-    view = state.execute_and_broadcast(ExemptOrder(name, certificate, exempt_tax, list(skus) or None))
+    ordered = _list_ordered_skus(state, name)
+    covered = [match_sku(text, ordered) for text in skus]
+    view = state.execute_and_broadcast(ExemptOrder(name, certificate, exempt_tax, covered or None))
     print_action_result(view, "amend")
 
 
@@ -387,6 +394,10 @@ def _print_customer_erasure(response: rpc_schemas.CustomerErasure) -> None:
 # Helpers
 
 
+def _list_ordered_skus(state: CliContext, name: str) -> list[str]:
+    return [line.sku for line in state.execute(rpc_schemas.GetOrder(name, SELLER)).lines]
+
+
 def _select_lines(view: rpc_schemas.OrderView, action: str, items: tuple[str, ...]) -> Iterable[list[int | str]]:
     """Yield [line number, quantity] for each `--line` option (SKU or SKU=QUANTITY), or else for all applicable lines.
 
@@ -394,7 +405,8 @@ def _select_lines(view: rpc_schemas.OrderView, action: str, items: tuple[str, ..
     """
     get_default = _DEFAULT_QUANTITIES[action]
     by_sku = {line.sku + (DEPOSIT_SUFFIX if line.is_deposit else ""): line for line in view.lines}
-    for sku, quantity in map(parse_sku_quantity, items or [sku for sku, line in by_sku.items() if get_default(line)]):
+    for text, quantity in map(parse_sku_quantity, items or [sku for sku, line in by_sku.items() if get_default(line)]):
+        sku = match_sku(text, by_sku)
         if sku not in by_sku:
             raise InvalidInputError(
                 "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)

@@ -304,11 +304,11 @@ def report_shortage(
     quantity = parse_quantity_input(available)
     shortage = _parse_query(criteria).to_request(
         schemas.ReportShortage,
-        sku=product,
+        sku=product,  # Exact, because "OIL" must not be canceled for a removed "oil".
         available=quantity,
         text=text,
         keep_selling=keep_selling,
-        substitute=substitute,
+        substitute=substitute and state.find_sku(substitute),
     )
     _print_result(state.execute_and_broadcast(shortage))
 
