@@ -80,7 +80,7 @@ def _find_by_sku(tx: Transaction, context: NodeContext, sku: str) -> InventoryIt
 
 def _is_named(tx: Transaction, context: NodeContext, item: InventoryItem, text: str) -> bool:
     if not is_barcode(text):
-        return text.casefold() in (item.title.casefold(), item.sku.casefold())
+        return item.title.casefold() == text.casefold()
     listing = get_inventory_item(tx, context, GetInventoryItem(item.sku)).record
     return "gtin" in listing and listing["gtin"].lstrip("0") == text.lstrip("0")
 
