@@ -168,7 +168,8 @@ def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBo
     if not terms.can_serve([*locations, buyer], sum(stops.values()), request.get("country", "")):
         return QuoteDraft("", (), ((name, UNKNOWN_SKU),), ())
     cost_minor = terms.compute_cost(len(stops), find_shortest_route(terms.start, locations, buyer)[0])
-    with use_locale(parse_locale(request.get("language", ""))):  # A title cannot change, so it names no stops.
+    locale = parse_locale(request.get("language", ""), context.config.language)
+    with use_locale(locale):  # A title cannot change, so it names no stops.
         title = _("Combined delivery: {name}", name=name)
     line: QuoteLine = {
         "sku": name,

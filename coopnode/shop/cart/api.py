@@ -15,7 +15,7 @@ import msgspec
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import translate_message
+from coopnode.common.i18n import negotiate_locale, translate_message
 from coopnode.node.server.api import catalog
 from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body, parse_query
 from coopnode.node.server.headers import download_response, mark_no_store
@@ -97,6 +97,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         location = await locate_delivery(node, sellers, body.near, body.shipping_address, get_client_key(request))
         destination = build_destination(body.country, location)
         destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
+        if (languages := request.headers.get("Accept-Language", "")) not in ("", "*"):
+            destination["language"] = negotiate_locale(languages)
         orders = [to_seller_order(order) for order in body.orders]
         # A repeated request must succeed even if the code has been withdrawn since.
         if body.discount_code and not await checkout.is_placed(access_token):

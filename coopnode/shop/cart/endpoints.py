@@ -31,7 +31,8 @@ CHECKOUT = ApiEndpoint(
         "`history`), or `quoted` if `max_total` is missing or the terms differ, which needs your `place_order` event. "
         "While it is `requested` or `ordered`, the seller has yet to answer: poll `/api/v1/orders/{access_token}`.\n\n"
         "To retry safely, send the same request to the same site with the same `Idempotency-Key` or `access_token`. "
-        "Without either, a retry orders again. Reusing one for another request within 7 days gives 422."
+        "Without either, a retry orders again. Reusing one for another request within 7 days gives 422.\n\n"
+        "`Accept-Language` chooses the language of emails and documents. Default: the shop's."
     ),
     is_mutating=True,
     can_return_404=True,

@@ -128,7 +128,7 @@ def _build_guest_email(
     access_token = emailed_tokens.make_token(tx, context, rows[0])
     page_url = access_token and f"{url}/order/{access_token}"
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
-    with i18n.use_locale(i18n.parse_locale(language)):
+    with i18n.use_locale(i18n.parse_locale(language, context.config.language)):
         if kind in _JOINT_EVENTS:
             email = order_emails.build_joint_update(tx, context, order_row, notice, page_url)
         elif kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
@@ -175,7 +175,7 @@ def _build_remote_guest_email(
     purchase = replace(sale, side=GUEST_SIDE, member_id=context.member_id)
     catalog = CatalogReader(tx, context)
     kind = notice.event_kind
-    with i18n.use_locale(i18n.parse_locale(str((order.request or {}).get("language", "")))):
+    with i18n.use_locale(i18n.parse_locale((order.request or {}).get("language", ""), context.config.language)):
         if kind == OrderEventKind.ACCEPT:
             email = order_emails.build_confirmation(tx, context, [purchase], "", is_verified=False)
         else:

@@ -34,7 +34,7 @@ def build_link_email(
     access_token = emailed_tokens.make_token(tx, context, row)
     if not access_token or not customer.email:
         return None
-    with i18n.use_locale(i18n.parse_locale(tag)):
+    with i18n.use_locale(i18n.parse_locale(tag, context.config.language)):
         seller = CatalogReader(tx, context).get_member_name(row.member_id)
         paragraphs = [
             _(
@@ -63,7 +63,7 @@ def build_receipt(
     if order is None:
         return None
     tag = (order.request or {}).get("language", "")
-    with i18n.use_locale(i18n.parse_locale(tag)):
+    with i18n.use_locale(i18n.parse_locale(tag, context.config.language)):
         statement = next((row for row in withdrawals.list_withdrawals(tx, order) if row.message_id == message_id), None)
         if statement is None or not statement.email:
             return None

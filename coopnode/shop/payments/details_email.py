@@ -39,8 +39,8 @@ def queue_details(tx: Transaction, context: NodeContext, thread_id: bytes, order
     details = f"{site.hex()} {address} {account} {payment.url} {payment.reference}"
     if not tx.table(OrderTable).add_payment_email(hashlib.sha256(details.encode()).digest(), thread_id):
         return
-    tag = str((order.request or {}).get("language", ""))
-    with i18n.use_locale(i18n.parse_locale(tag)), i18n.use_country(get_shop_country(tx, context)):
+    locale = i18n.parse_locale((order.request or {}).get("language", ""), context.config.language)
+    with i18n.use_locale(locale), i18n.use_country(get_shop_country(tx, context)):
         language = i18n.get_locale()
         name = CatalogReader(tx, context).get_member_name(context.member_id)
         texts = _("Payment details from {name}", name=name), _write_text(order, payment, name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -102,6 +103,24 @@ async def test_unknown_sku_is_not_repeated_to_an_unconfirmed_address(coop: Local
     coop.clock.ahead_ms += 30_000
     (email,) = await take_emails(shop)
     assert "evil.example" not in get_text(email)
+
+
+@pytest.mark.parametrize(
+    ("accepted", "subject"), [("", "Bestellbestätigung"), ("*", "Bestellbestätigung"), ("en-GB", "Order confirmation")]
+)
+async def test_api_order_is_confirmed_in_the_shops_language_unless_it_names_one(
+    shop: RunningNode, accepted: str, subject: str
+) -> None:
+    shop.node.context.config = replace(shop.node.context.config, language="de")
+    order = {
+        "member": (await member_ids(shop))[MILL],
+        "items": [{"sku": "w1", "quantity": 1}],
+        "max_total": {"minor": 1_000, "currency": "EUR"},
+    }
+    body = {"orders": [order], "customer": {"name": "Gil", "email": GIL}}
+    await shop.request("POST", "/api/v1/checkout", json=body, headers={"Accept-Language": accepted})
+    (email,) = await take_emails(shop)
+    assert email["Subject"].startswith(subject)
 
 
 async def test_order_accepted_after_the_first_email_is_confirmed(coop: LocalCoop, shop: RunningNode) -> None:
