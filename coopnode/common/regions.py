@@ -62,10 +62,15 @@ def suggest_currency(country: str) -> str:
 
 def suggest_language(country: str) -> str:
     """Return a country's most widely spoken official language if it has a translation, or else English."""
+    language = next(iter(list_official_languages(country)), "")
+    return language if language in i18n.LANGUAGES else "en"
+
+
+def list_official_languages(country: str) -> tuple[str, ...]:
+    """Return a country's official languages, the most widely spoken first."""
     from babel.languages import get_official_languages
 
-    language = next(iter(get_official_languages(country, de_facto=True)), "")
-    return language if language in i18n.LANGUAGES else "en"
+    return get_official_languages(country, de_facto=True)
 
 
 def list_currencies() -> Choices:

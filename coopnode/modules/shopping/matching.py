@@ -13,6 +13,7 @@ from functools import partial
 
 from msgspec import Struct, structs
 
+from coopnode.common.regions import list_official_languages
 from coopnode.modules.shopping import allergies, food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
 from coopnode.modules.shopping.match_models import (
@@ -222,10 +223,22 @@ def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
     return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
 
 
+def _load_listing(catalog: CatalogReader, offer: OfferHit) -> ListingView | None:
+    """Return an offer's listing, in its seller's language if it names none, since titles are read by their grammar."""
+    listing = catalog.get_listing(offer.member_id, offer.sku)
+    if listing is None or "language" in listing:
+        return listing
+    profile = catalog.get_profile(offer.member_id)
+    languages = list_official_languages(profile.get("country", ""))
+    spoken = [tag.partition("-")[0] for tag in profile.get("languages", ())]
+    languages = tuple(language for language in spoken if language in languages) or tuple(spoken) or languages
+    return {**listing, "language": languages[0]} if len(languages) == 1 else listing
+
+
 def _score_offer(
     catalog: CatalogReader, readings: Sequence[str], product: ProductHit, offer: OfferHit
 ) -> ScoredCandidate | None:
-    if (listing := catalog.get_listing(offer.member_id, offer.sku)) is None:
+    if (listing := _load_listing(catalog, offer)) is None:
         return None
     return ScoredCandidate(structs.replace(product, offer=offer), listing, score_listing(readings, listing))
 
@@ -357,7 +370,7 @@ def _build_offers(
     """Return each seller's offer for a product, available ones first and then by cost."""
     offers = []
     for search_offer in search_offers:
-        listing = catalog.get_listing(search_offer.member_id, search_offer.sku)
+        listing = _load_listing(catalog, search_offer)
         if listing is not None and (offer := _build_offer(listing, required, search_offer.distance_m)) is not None:
             offers.append(offer)
     return tuple(sorted(offers, key=_offer_sort_key))

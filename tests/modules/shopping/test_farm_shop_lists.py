@@ -16,7 +16,15 @@ from coopnode.modules.shopping.planner.solve import solve_plan
 from coopnode.modules.shopping.trip_itinerary import build_shopping_trip
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from tests.modules.shopping.builders import ShoppingScenario, open_scenario
+from tests.support.sample_coop import profile_record
 from tests.support.web_harness import LocalCoop, listing_record
+
+UNLABELED = {
+    "Kartoffeln": "Kartoffeln festkochend",
+    "Apfelsaft": "Apfelsaft naturtrüb 1 l",
+    "Joghurt": "Joghurt natur 500 g Glas",
+}
+"""Titles of listings that name no language, as when they are entered by hand."""
 
 
 def make_record(sku: str, title: str, price_minor: int, **fields: Any) -> Any:
@@ -26,6 +34,12 @@ def make_record(sku: str, title: str, price_minor: int, **fields: Any) -> Any:
 def create_coop(path: Path) -> LocalCoop:
     coop = LocalCoop(path)
     farm, rival = coop.create("Hofladen", "Imkerei")
+    rival.publish_records(
+        [
+            profile_record("Imkerei", 480_000_000, country="DE"),
+            *(listing_record(text, title, price_minor=200, currency="EUR") for text, title in UNLABELED.items()),
+        ]
+    )
     farm.publish_records(
         [
             make_record("gouda", "Gouda jung", 1_590, unit="KGM"),
@@ -76,6 +90,13 @@ def test_count_is_never_silently_read_as_a_measure(
     offer = match.proposed_product.best_offer
     shown = labels.format_offer_quantity(offer).replace("\u00a0", " ")
     assert (shown, offer.cost_minor, match.is_doubtful) == (quantity, cost_minor, is_doubtful)
+
+
+@pytest.mark.parametrize("text", UNLABELED)
+def test_title_without_a_language_is_read_in_that_of_its_seller(shop: ShoppingScenario, text: str) -> None:
+    match = shop.match_text(text)
+    assert match.proposed_product is not None
+    assert (match.proposed_product.best_offer.listing["title"], match.is_doubtful) == (UNLABELED[text], False)
 
 
 def test_price_moved_into_the_deposit_wins_neither_list_nor_plan(shop: ShoppingScenario) -> None:
