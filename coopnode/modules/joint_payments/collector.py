@@ -42,11 +42,12 @@ from coopnode.protocol.orders.events import (
     PaymentKind,
     ShippingKind,
 )
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests.expiry import get_shown_status
 from coopnode.shop.invoices.signed_accounts import read_account
 from coopnode.shop.orders import hooks
+from coopnode.shop.orders.buyer_automation import find_selected_method
 from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.shop.orders.loading import get_carrier_id, reduce_thread
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
@@ -135,7 +136,14 @@ def _get_share(tx: Transaction, context: NodeContext, thread: MessageThread, ord
     is_expected = order.status is OrderStatus.REQUESTED or (order.status is OrderStatus.QUOTED and is_offered)
     # The buyer need not wait for a seller who is offline: the order will cost at most what the cart showed.
     limit = tx.table(OrderTable).get_price_limit(order.history[0].message.thread_id) if is_expected else None
-    return PaymentShare(unpaid_minor=0 if limit is None else max(0, limit.max_total_minor))
+    if limit is None:
+        return PaymentShare()
+    total_minor = limit.max_total_minor
+    if order.quote is not None and order.status is OrderStatus.QUOTED:  # Some goods may have sold out.
+        method_index = find_selected_method(order, limit)
+        if method_index is not None:
+            total_minor = min(total_minor, compute_quote_total(order.quote, method_index).total_minor)
+    return PaymentShare(unpaid_minor=max(0, total_minor))
 
 
 def _get_accepted_share(

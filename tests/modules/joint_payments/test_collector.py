@@ -193,7 +193,7 @@ def test_money_for_an_order_that_is_never_placed_becomes_a_refund(
     if comes_back:
         coop.run("anna", SetStock, sku="PAN", quantity_milli=1_000)
         coop.switch_on("anna")
-    for time, balance_minor in (("08:00", 0), ("10:00", -2_380)):
+    for time, balance_minor in (("08:00", -1_190 if comes_back else 0), ("10:00", -2_380)):
         set_time(coop.env, f"{last_day}T{time}Z")
         coop.env.post.run_maintenance("bert")
         assert coop.get_balance(cart) == balance_minor
@@ -1035,3 +1035,14 @@ def test_canceling_an_unanswered_order_loses_no_email_about_the_cart(coop: Colle
     emails = [email for email in context.database.write(take_due_emails, context, "") if email.recipient]
     assert "checkout" in [email.body["event"] for email in emails]
     assert "bert received your payment of €23.80." in [email.subject for email in emails]
+
+
+def test_buyer_is_not_asked_to_pay_for_goods_that_have_sold_out(coop: CollectingCoop) -> None:
+    coop.run("anna", SetStock, sku="PAN", quantity_milli=2_000)
+    cart = coop.check_out(anna=3, cara=1)
+    assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "quoted"
+    assert coop.get_balance(cart) == 3_570
+    coop.import_transfer(cart, 3_570)
+    quote_id = coop.env.view_order("anna", cart.orders["anna"])["quote"]["id"]
+    send_as_buyer(coop, cart, cart.orders["anna"], OrderEventKind.PLACE_ORDER, quote=quote_id)
+    assert (coop.get_balance(cart), coop.list_statuses(cart)) == (0, ["paid", "paid"])
