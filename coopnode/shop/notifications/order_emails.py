@@ -40,6 +40,7 @@ from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
     JOINT_REFUND_EVENT,
+    UNCONFIRMED_EVENT,
     get_next_action_label,
     get_status_label,
 )
@@ -124,6 +125,8 @@ def build_update(
     elif page_url:
         sections.append(_build_next_step(order, notice.event_kind, page_url))
     sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]
+    if notice.event_kind == UNCONFIRMED_EVENT:  # A message on the order page may not reach them.
+        sections.append(_build_seller_section(tx, context, order))
     return OrderEmail(title, EmailContent(title, sections))
 
 
@@ -230,6 +233,8 @@ def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailS
             _("Nothing is shipped until you answer.") if is_on_hold else _("The seller is waiting for your answer.")
         )
         label = get_next_action_label(order.next_action)
+    elif event_kind == UNCONFIRMED_EVENT:
+        advice = _("Contact the shop directly, or cancel the order.")
     elif event_kind == OrderEventKind.COMMENT:
         advice = _("You can reply on your order page.")
     elif order.balance_due and order.balance_due.minor < 0:

@@ -30,6 +30,8 @@ from coopnode.shop.shipping.order_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
+UNCONFIRMED_EVENT = "unconfirmed"
+"""Pseudo event for an order that is still not accepted shortly before its delivery or pickup day."""
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
 COLLECTOR_REFUND_EVENT = "collector_refund"
@@ -89,6 +91,9 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
         },
         OrderSide.BUYER: {
             EXPIRY_EVENT: Message("{name} canceled {order} because it has expired.", name=name, order=order),
+            UNCONFIRMED_EVENT: Message(
+                "{name} has not confirmed {order} yet, so it may not be ready on your day.", name=name, order=order
+            ),
             RECEIPT_EVENTS[OrderEventKind.CANCEL]: Message(
                 "You canceled items in {order} at {name}.", name=name, order=order
             ),

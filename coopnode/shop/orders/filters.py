@@ -88,6 +88,8 @@ def explain_status(order: CheckoutOrderView) -> str:
         return _("{name} has left the co-op and may never get this. Contact them directly.", name=order.member_name)
     undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
     if any(message.is_cut_off or message.attempts for message in undelivered):
+        if order.requested_date:
+            return _("{name} will confirm later. Until then, your day is not certain.", name=order.member_name)
         return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
     if order.pending_amendment is not None and order.pending_amendment.declining_cancels:
         return _("After your cancellation, the rest costs more. It is on hold until you approve the new total.")

@@ -106,7 +106,8 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _index_order(mailbox, thread_id, order, side, member_id)
     legal_texts.archive_quoted_texts(tx, context, order)
     treasury_reporting.record_order_sales(tx, context, thread_id, order)
-    _set_timer(tx, context, thread_id, order)
+    warning_ms = notifications.warn_if_unconfirmed(tx, context, order)
+    _set_timer(tx, context, thread_id, order, warning_ms)
     is_seller = seller == context.member_id
     if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply_in(thread_id):
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
@@ -136,8 +137,10 @@ def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None
                 tx.modules.enable(module)
 
 
-def _set_timer(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
-    """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
+def _set_timer(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, warning_ms: int | None
+) -> None:
+    """Have the order handled again at *warning_ms*, when its fee accrues or, on the seller's node, when it expires."""
     deadlines_ms = sales.list_deadlines_ms(order, treasury_reporting.load_arrivals(tx, context, order))
     now_ms = context.env.now_ms()
     is_seller = get_party_member_id(order.seller) == context.member_id
@@ -147,6 +150,8 @@ def _set_timer(tx: Transaction, context: NodeContext, thread_id: bytes, order: O
         deadlines_ms.append(check_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
+    if warning_ms is not None:
+        deadlines_ms.append(warning_ms)
     if versions.may_lack_blocks(context.require_state(), context.member_id):
         deadlines_ms.append(now_ms + DAY_MS)  # The fee may have changed, so derive it again after the upgrade.
     next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)

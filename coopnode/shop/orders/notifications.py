@@ -6,11 +6,14 @@ handled.
 
 from __future__ import annotations
 
+from datetime import UTC, date, datetime, time
+
 from coopnode.common.email_addresses import normalize_email
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.messaging.messages import DirectMessage, is_guest_party
 from coopnode.protocol.orders.collecting import is_via_collector
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
@@ -22,9 +25,16 @@ from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, DeliveryChannel, NotificationTable
-from coopnode.shop.orders.descriptions import COLLECTOR_REFUND_EVENT, EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
+from coopnode.shop.orders.descriptions import (
+    COLLECTOR_REFUND_EVENT,
+    EXPIRY_EVENT,
+    NOTIFIABLE_EVENTS,
+    PROPOSAL_EVENT,
+    UNCONFIRMED_EVENT,
+)
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 from coopnode.shop.payments.status import is_email_left_to_seller, is_entered_by_seller, iter_events
+from coopnode.shop.shipping.delivery_days import get_wanted_day
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
@@ -133,6 +143,35 @@ def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: 
 def queue_guest_expiry(tx: Transaction, context: NodeContext, cancellation: DirectMessage) -> None:
     """Tell a guest that this site has ended their order."""
     _queue_own_event(tx, context, cancellation, EXPIRY_EVENT, "")
+
+
+def warn_if_unconfirmed(tx: Transaction, context: NodeContext, order: OrderState) -> int | None:
+    """Tell a guest of this site, once, that the seller has not accepted an order whose day is near.
+
+    Return when to call this again, or None if there is no need.
+    """
+    if order.status not in (OrderStatus.REQUESTED, OrderStatus.ORDERED) or not (day := get_wanted_day(order)):
+        return None
+    request = order.history[0].message
+    row = tx.table(OrderTable).get(request.thread_id, GUEST_SIDE)
+    if row is None or is_entered_by_seller(order) or "rfq" in request.body:
+        return None
+    try:
+        day_ms = int(datetime.combine(date.fromisoformat(day), time(), UTC).timestamp()) * 1_000
+    except ValueError:
+        return None
+    # Warn at noon UTC on the day before. A late order gets an hour.
+    warning_ms = max(day_ms - DAY_MS // 2, order.history[-1].message.sent_at_ms + HOUR_MS)
+    now_ms = context.env.now_ms()
+    if now_ms < warning_ms:
+        return warning_ms
+    notices = tx.table(NotificationTable)
+    if now_ms < day_ms + DAY_MS and not notices.has_unseen(request.thread_id, GUEST_SIDE, UNCONFIRMED_EVENT):
+        has_email = tx.table(EmailSubscriptionTable).is_active(row.cart_id)
+        channels = get_notification_channels(tx, context, is_guest=True, has_email=has_email)
+        # No page marks a guest's notifications as seen, so the web channel's row records that this one was queued.
+        notices.add(request.thread_id, GUEST_SIDE, UNCONFIRMED_EVENT, now_ms, channels | {DeliveryChannel.WEB})
+    return None
 
 
 def queue_guest_receipt(tx: Transaction, context: NodeContext, message: DirectMessage, kind: str) -> None:

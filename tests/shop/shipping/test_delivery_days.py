@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,9 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
+from coopnode.shop.cart import checkout
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts, buyer_automation
 from coopnode.shop.orders.automatic_texts import CHECKING_DAY
@@ -22,6 +26,7 @@ from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, RemoveHoliday, SetHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from tests.shop.shipping.schedules import set_days, set_time, to_ms
+from tests.support.notifications import take_due_emails
 from tests.support.order_environment import FLOUR, OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
@@ -95,6 +100,33 @@ def order_while_off(shop: OrderEnvironment, sent: str, arrived: str) -> Any:
     shop.post.retry_now("bert")
     shop.post.deliver_all()
     return shop.view_order("bert", order)
+
+
+@pytest.mark.parametrize("is_seller_off", [False, True])
+def test_guest_is_warned_once_of_an_order_unconfirmed_the_day_before(
+    shop: OrderEnvironment, is_seller_off: bool
+) -> None:
+    context = shop.net["bert"].context
+    context.config = replace(context.config, smtp_server="127.0.0.1:1")
+    if is_seller_off:
+        shop.net.offline.add("anna")
+    limit = buyer_automation.PriceLimit(10_000, "EUR", "pick-up")
+    draft = checkout.SellerOrderDraft(shop.net["anna"].member_id, (("flour", 1),), limit, delivery_date=FRIDAY)
+    set_days(shop, method="pick-up")
+    customer = {"name": "Gil", "email": "gil@example.org"}
+    shop.post.execute("bert", lambda tx, context: checkout.check_out(tx, context, "token", [draft], customer, {}))
+    (row,) = context.database.read(checkout.list_checkout_orders, context, "token")
+
+    def count_warnings(at: str) -> int:
+        set_time(shop, at)
+        shop.post.execute("bert", lambda tx, context: MessageBox(tx, context).run_timers())
+        emails = context.database.write(take_due_emails, context, "")
+        return sum("anna has not confirmed your order yet" in email.subject for email in emails)
+
+    assert count_warnings("2027-03-04 11:59Z") == 0
+    assert count_warnings("2027-03-04 12:01Z") == is_seller_off
+    shop.post.execute("bert", lambda tx, context: MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, row.thread_id))
+    assert count_warnings("2027-03-04 15:00Z") == 0
 
 
 def test_seller_who_was_off_at_the_cutoff_decides_about_the_day(shop: OrderEnvironment) -> None:
