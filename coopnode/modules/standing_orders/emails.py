@@ -114,5 +114,8 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
             yield _(
                 "{name} may not be able to supply it as usual. If so, you will be asked first.", name=part.member_name
             )
+            for item in part.items:
+                if not item.is_available and not part.is_route:
+                    yield _("{label}: {value}", label=item.title, value=_("not available as ordered"))
     if view.needs_consent:
         yield _("Nothing is ordered at a higher price until you agree.")

@@ -29,7 +29,7 @@ from coopnode.modules.standing_orders.rpc_schemas import (
 from coopnode.modules.standing_orders.service import pause_standing_order
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.cli import main
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.registry import get_job_kind
 from coopnode.node.state.context import NodeContext
@@ -152,6 +152,13 @@ def test_notice_and_then_one_order_across_clock_changes(site: Site) -> None:
     for moment in ("2027-03-29 04:00Z", "2027-03-28 04:00Z", "2027-03-29 04:00Z"):  # the clock is set back a day
         assert (site.run_at(moment), site.list_sales()) == ([], [FIRST, SECOND])
     assert (site.view().next_date, site.count_checkouts()) == ("2027-04-05", 2)
+
+
+def test_notice_names_the_product_that_has_sold_out(site: Site) -> None:
+    site.start_as_consumer()
+    site.shop.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=0)
+    ((_recipient, _subject, text),) = site.run_at("2027-03-27 04:00Z")
+    assert ": not available as ordered" in text
 
 
 def test_clock_that_was_a_year_ahead_for_a_while_loses_no_date(site: Site) -> None:
