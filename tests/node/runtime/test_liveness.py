@@ -77,9 +77,17 @@ def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.
     net.clock.tick(30 * 24 * 60)
     assert get_report(net).findings == []
 
+    # The tellers would answer the call with a block, so only anna gets it.
+    parent = get_coop_state(net).block_id
+    now_ms = net["bert"].context.env.now_ms()
+    call = sign_statement(net["bert"], statements.RECONVENE, parent=parent, updated_at_ms=now_ms, group=b"")
+    assert net["anna"].ingest(ItemKind.STATEMENT, call)[0].item is not None
+    net.clock.tick(2)
+    assert get_report(net).stall is None, "one member cannot raise the alarm"
+
     net.run_operation("bert", rpc(CallToReconvene))
     wait_minutes(net, 2)
-    assert (get_report(net).findings, get_step(get_report(net))) == ([], "none"), "one member cannot raise the alarm"
+    assert (get_report(net).findings, get_step(get_report(net))) == ([], "none")
 
     net.stop("dora")
     assert (get_codes(get_report(net))[0], get_missing(get_report(net))) == ("no_spare_teller", ["dora"])
