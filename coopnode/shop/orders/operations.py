@@ -758,8 +758,10 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
     """Return the outstanding amount for a payment or refund. Raises InvalidInputError if there is none."""
     if kind is OrderEventKind.REFUND:
         remaining_minor = -order.balance_due_minor
-    elif kind is OrderEventKind.REPORT_PAYMENT:  # payments already reported count even if unconfirmed
-        remaining_minor = order.balance_due_minor + order.paid_minor - order.reported_paid_minor
+    elif kind is OrderEventKind.REPORT_PAYMENT:
+        # The buyer has paid what they were asked for, which after a partial invoice is less than the balance.
+        due_minor = payment_status.get_amount_due_minor(order) or order.balance_due_minor
+        remaining_minor = due_minor + order.paid_minor - order.reported_paid_minor  # Unconfirmed reports count too.
     elif payment_status.is_joint_payment(order):  # Its receipts are final, so the buyer's word is not enough.
         remaining_minor = order.balance_due_minor
     else:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from datetime import date
+from decimal import Decimal
 from typing import Any
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import ExportTransfers
+from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.shop.payments import pain
 from coopnode.shop.payments.pain import PaymentInstruction, PaymentParty
 from tests.shop.payments.payment_steps import add_method
 from tests.support.bank_files import ACCOUNT, parse_valid_pain
-from tests.support.order_environment import OrderEnvironment
+from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment
 from tests.support.rpc import rpc
 
 BUYER_IBAN = "DE02120300000000202051"
@@ -64,3 +66,18 @@ def test_other_currencies_get_their_own_batch_and_names_use_the_sepa_character_s
         for batch in root.iter("PmtInf")
     ] == [("SEPA", "SLEV", "9.50", None), (None, "SHAR", "1200", "2027-00001")]
     assert root.findtext(".//Cdtr/Nm") == "Mueller + Son .Cafe."
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_file_pays_the_second_invoice_after_the_first_is_reported(shop: OrderEnvironment, is_confirmed: bool) -> None:
+    add_method(shop, "invoice", iban=ACCOUNT)
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+    order = shop.buy(payment_method="invoice")
+    amounts = []
+    for lines in ({"lines": [[0, 1]]}, {}):
+        shop.post.execute("anna", rpc(IssueInvoice), order=order, data=lines)
+        amounts.append(Decimal(export(shop, order).findtext(".//GrpHdr/CtrlSum")))
+        shop.send_event("bert", order, "report_payment")
+        if is_confirmed:
+            shop.send_event("anna", order, "confirm_payment")
+    assert sum(amounts) == Decimal("9.50")

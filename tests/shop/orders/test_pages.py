@@ -383,3 +383,25 @@ async def test_staff_record_that_their_own_guest_has_agreed(shop: RunningNode) -
     text = (await guest.page(order_path)).text
     assert "recorded that you agreed" in text
     assert "Decline change" not in text
+
+
+async def test_each_partial_invoice_is_reported_as_paid_on_its_own(shop: RunningNode) -> None:
+    guest = GuestBrowser(shop)
+    order_path = await guest.buy(((await member_ids(shop))[MILL], "w1", 5))
+    thread_id = (await list_orders(shop))[0]["id"]
+    await shop.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS, exemption_reason="Small business")
+    for quantity, reported in ((2, "€3.20"), (3, "€8.00")):
+        await seller_action(shop, "shipment", status="delivered", lines=[[0, quantity]])
+        await shop.perform(
+            rpc(IssueInvoice),
+            order=thread_id,
+            data={"account": {"name": "The Mill", "iban": "DE02120300000000202051"}, "lines": [[0, quantity]]},
+            billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
+        )
+        assert "I have paid" in (await guest.page(order_path)).text
+        for _click in range(2):
+            await guest.post(order_path, {"order": thread_id, "action": "report_payment"})
+        text = (await guest.page(order_path)).text
+        assert f"You reported a payment of {reported}" in text
+        assert "I have paid" not in text
+        assert f"delivered {quantity} kg Wheat flour" in text
