@@ -63,7 +63,7 @@ def require_access(tx: Transaction, user_id: int, roles: CompanyRole = ALL_ROLES
     if not access.has_role(roles):
         raise NodeError(
             "For this you need the role '{role}'. Ask an administrator of your company.",
-            role=str(ROLE_LABELS[next(iter(roles))]),
+            role=ROLE_LABELS[next(iter(roles))],
             status=403,
             code="missing_role",
         )

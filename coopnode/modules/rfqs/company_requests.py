@@ -8,8 +8,8 @@ from dataclasses import replace
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.i18n import Message, get_locale_tag
-from coopnode.common.money import format_minor
+from coopnode.common.i18n import Message, get_locale_tag, use_locale
+from coopnode.common.money import format_money
 from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.service import PurchaseRequest
@@ -192,9 +192,13 @@ def notify_requester(tx: Transaction, local: LocalOrder, seen_count: int) -> Non
         return
     requesters = users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER)
     user = next((user for user in requesters if user.email == sent.requester), None)
+    if user is None:
+        return
     name = context.get_trading_names(tx).get_name(get_party_member_id(order.seller))
     for event in _iter_news(order, seen_count):
-        if user is not None and (email := _write_email(order, event, name)):
+        with use_locale(user.language):  # for the amount
+            email = _write_email(order, event, name)
+        if email:
             notifications.queue_email(tx, context, user, *email, f"{RFQS_PATH}/{sent.rfq_id.hex()}")
 
 
@@ -230,7 +234,7 @@ def _write_email(order: OrderState, event: OrderEvent, name: str) -> tuple[Messa
         subject = Message("Changed quote from {name}", name=name)
     else:
         subject = Message("New quote from {name}", name=name)
-    total = format_minor(compute_quote_total(order.quote, 0).total_minor, order.currency)
+    total = format_money(compute_quote_total(order.quote, 0).total_minor, order.currency)
     return subject, Message(
         "{name} has quoted {total} for your request “{title}”:", name=name, total=total, title=title
     )

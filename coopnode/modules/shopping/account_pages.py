@@ -37,7 +37,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         if business is None or not business.can_edit_lists:
             raise NodeError(
                 "For this you need the role '{role}'. Ask an administrator of your company.",
-                role=str(Message("Requester")),
+                role=Message("Requester"),
                 status=403,
                 code="missing_role",
             )

@@ -14,6 +14,7 @@ from tests.modules.companies.company_shop import ADA, PATH, RITA, coop, open_che
 from tests.shop.orders.guest_orders import run_retention
 from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
+from tests.support.email_text import get_text
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.html_pages import parse_page
 from tests.support.sample_coop import product_records
@@ -107,7 +108,9 @@ async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> No
     assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer | {"lines.0.price": "x"})).status == 400
     assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer)).status == 303
     assert 'value="1.20"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
-    assert [email["Subject"] for email in await take_emails(shop)] == ["Incomplete quote from The Mill"]
+    (email,) = await take_emails(shop)
+    assert email["Subject"] == "Incomplete quote from The Mill"
+    assert "has quoted €15.00" in get_text(email)
     page = await ada.page(sent.headers["Location"])
     assert "Not offered" in page.text
     (quote,) = [str(row["value"]) for row in input_elements(page) if row.get("name") == "quote"]

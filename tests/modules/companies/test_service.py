@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import translate_message, use_locale
 from coopnode.modules.companies import registration, removal, spend, transfer, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
@@ -79,8 +80,10 @@ def test_order_over_the_limit_leaves_once_after_another_user_approves(env: Compa
     assert (request.status, request.purchase_order_number, env.list_sales()) == ("pending", "PO-00001", [])
     with pytest.raises(NodeError, match="your own request"):
         env.decide(RITA, request)
-    with pytest.raises(NodeError, match="role 'Requester'"):
+    with pytest.raises(NodeError, match="role 'Requester'") as raised:
         env.buy_flour(ABE, 1)
+    with use_locale("de"):
+        assert "„Besteller“" in translate_message(raised.value)
     assert env.decide(ABE, request).decided_by == ABE
     for status in (PurchaseStatus.ORDERED, PurchaseStatus.REJECTED):
         with pytest.raises(NodeError, match="already been decided"):
