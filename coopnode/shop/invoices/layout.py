@@ -149,7 +149,7 @@ def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
         yield _("Order"), document.order_number
     if isinstance(document, Invoice) and document.buyer.country not in ("", document.seller.country):
         yield _("Currency"), document.currency  # Many countries write "$".
-    yield _("Purchase order"), document.purchase_order_number
+    yield _("Purchase order number"), document.purchase_order_number
     if document.kind is DocumentKind.INVOICE:
         yield _("Shipping date"), _format_date(document, document.shipped_ms)
     if isinstance(document, Invoice) and any(document.period_ms):

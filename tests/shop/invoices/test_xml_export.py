@@ -10,9 +10,10 @@ from xml.etree.ElementTree import Element
 import pytest
 from lxml import etree
 
+from coopnode.common.i18n import use_locale
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.imports.models import ImportedListing
-from coopnode.shop.invoices import builder, files, parties
+from coopnode.shop.invoices import builder, files, layout, parties
 from coopnode.shop.invoices.models import DocumentFormat, OrderDocument
 from tests.protocol.order_harness import START_MS, OrderHarness
 from tests.shop.invoices import en16931_rules
@@ -233,3 +234,12 @@ def test_out_of_range_due_date_is_omitted() -> None:
     scenario.place_order(LINES, SHIPPING_METHOD)
     assert scenario.send(SELLER, "invoice", number="1", issued_ms=START_MS, due_ms=2**53) is None
     assert "DueDate" not in export_documents(scenario)["invoice-1.xml"]
+
+
+def test_pdf_tells_the_two_order_numbers_apart(invoiced_order: OrderHarness) -> None:
+    order = invoiced_order.order
+    customer = parties.parse_party(CUSTOMER)
+    both = builder.DocumentParties(parties.parse_party(COMPANY), customer, customer)
+    with use_locale("de"):
+        facts = layout.build_layout(builder.build_invoice(order, bytes(16), order.invoices[0], both)).facts
+    assert ("Ihre Bestellnummer", "PO 17") in facts
