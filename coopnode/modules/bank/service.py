@@ -158,7 +158,7 @@ def record_transaction(
             thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id)
             for thread_id in find_sales(mailbox.tx, row.remittance)
         }
-        due = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+        due = _list_amounts_due(orders)
         owed = {} if sum(due.values()) == row.amount_minor else invoices.get_owed(invoices.search(row.remittance))
         if owed.keys() - orders.keys():
             orders |= {thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id) for thread_id in owed}
@@ -377,6 +377,10 @@ def _recall_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]
     return ReviewReason.POSSIBLE_DUPLICATE if is_incomplete else shares
 
 
+def _list_amounts_due(orders: dict[bytes, OrderState]) -> dict[bytes, int]:
+    return {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+
+
 def _plan_by_invoice(
     row: BankTransactionRow, orders: dict[bytes, OrderState], owed: dict[bytes, int], invoices: InvoiceIndex
 ) -> dict[bytes, int] | ReviewReason:
@@ -390,6 +394,9 @@ def _plan_by_invoice(
     by_hand = [item.amount_minor for order in orders.values() for item in order.payments if not item.payment_id]
     if row.amount_minor in (*by_hand, sum(by_hand)):
         return ReviewReason.RECORDED_BY_HAND
+    if sum(owed.values()) != row.amount_minor:
+        # After a price correction, payers name the first invoice and include the one that replaced its lines.
+        owed = _list_amounts_due(orders)
     if sum(owed.values()) != row.amount_minor or any(order.currency != row.currency for order in orders.values()):
         return ReviewReason.OTHER_AMOUNT
     if not all(any(invoices.get_owed([invoice]).values()) for invoice in invoices.search(row.remittance)):
@@ -402,9 +409,10 @@ def _plan_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) 
     if not orders:
         return ReviewReason.NO_REFERENCE
     if len(orders) > 1 and (invoiced := _list_collective_shares(row, orders)) is not None:
-        return _split_collective_payment(row, orders, invoiced)
+        due = _list_amounts_due(orders)
+        return _split_collective_payment(row, orders, due if sum(due.values()) == row.amount_minor else invoiced)
     if len(orders) > 1:
-        shares = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+        shares = _list_amounts_due(orders)
         is_exact = all(shares.values()) and sum(shares.values()) == row.amount_minor
         has_currency = all(order.currency == row.currency for order in orders.values())
         return shares if is_exact and has_currency else ReviewReason.SEVERAL_ORDERS

@@ -21,6 +21,7 @@ from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from tests.modules.bank.statements import REVERSAL, assign, buy, decide, import_files, list_transactions, to_camt
 from tests.modules.books.bookkeeping import report
 from tests.modules.trade_accounts.trade_environment import get_balances, load_invoice_file, set_terms, ship_orders
+from tests.shop.orders.amending import amend
 from tests.shop.payments.payment_steps import get_state
 from tests.support.bank_files import bank_csv, camt, camt_entry
 from tests.support.order_environment import ADDRESS, OrderEnvironment
@@ -116,6 +117,24 @@ def test_monthly_invoice_number_pays_all_its_orders(shop: OrderEnvironment, amou
         settled = decide(shop, SettleBankTransaction, list_transactions(shop)[0])
         assert [item["amount"]["minor"] for item in settled["allocations"]] == [490, 980]
     assert [get_state(shop, order) for order in orders] == [PAID, PAID]
+
+
+@pytest.mark.parametrize("has_reference", [False, True])
+@pytest.mark.parametrize("price_minor", [200, 199])
+def test_corrected_monthly_invoice_is_paid_with_its_replacement(
+    shop: OrderEnvironment, has_reference: bool, price_minor: int
+) -> None:
+    set_terms(shop, credit_limit="100", monthly_invoice=True)
+    orders = ship_orders(shop, [("flour", 2)], [("flour", 4)])
+    (number,) = shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")["numbers"]
+    reference = ElementTree.fromstring(load_invoice_file(shop, "anna", orders[0])).findtext(".//{*}PaymentID", "")
+    amend(shop, orders[0], prices={"flour": price_minor})
+    shop.send_event("anna", orders[0], "credit_note")
+    shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
+    is_exact = price_minor == 200
+    result = import_files(shop, to_camt((1_400, reference if has_reference else number)))
+    assert result == {"matched" if is_exact else "review": 1}
+    assert [get_state(shop, order) == PAID for order in orders] == [is_exact] * 2
 
 
 @pytest.mark.parametrize("automatic", [False, True])
