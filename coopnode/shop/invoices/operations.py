@@ -118,7 +118,9 @@ def void_invoice(tx: Transaction, context: NodeContext, request: schemas.VoidInv
     """Issue a credit note for everything that remains on an invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
-    fields = issuing.build_full_credit_note(order_operations.load_order(tx, thread_id), request.invoice)
+    named = order_operations.find_issued_document(tx, request.order, OrderSide.SELLER)
+    number = request.invoice or (named.number if named else "")
+    fields = issuing.build_full_credit_note(order_operations.load_order(tx, thread_id), number)
     if request.text:
         fields["text"] = request.text
     order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
@@ -137,6 +139,9 @@ def export_document(
     tx: Transaction, context: NodeContext, request: schemas.ExportOrderDocument
 ) -> schemas.OrderDocumentFile:
     """Return an invoice or other order document as a file."""
+    named = order_operations.find_issued_document(tx, request.order, request.side)
+    if named and named.kind.replace("_", "-") == request.kind and not request.number:
+        return load_document_file(tx, context, named.thread_id, request.kind, named.number, request.format)
     row = order_operations.find_order(tx, request.order, request.side)
     return load_document_file(tx, context, row.thread_id, request.kind, request.number, request.format)
 

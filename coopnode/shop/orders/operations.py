@@ -42,7 +42,7 @@ from coopnode.shop.invoices import archive, issuing
 from coopnode.shop.invoices.bank_accounts import identify_account
 from coopnode.shop.invoices.rpc_schemas import BillingDetails
 from coopnode.shop.invoices.settings import ACCOUNT_DETAIL, get_detail_key
-from coopnode.shop.invoices.tables import IssuedInvoiceTable
+from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
 from coopnode.shop.orders import (
     automatic_texts,
@@ -399,7 +399,7 @@ def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) ->
 def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     """Find an order by number, invoice number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
     matches = [row for row in tx.table(OrderTable).find_by_reference(text.strip()) if side in ("", row.side)]
-    if not matches and side != OrderSide.BUYER and (issued := tx.table(IssuedInvoiceTable).find(text.strip())):
+    if not matches and (issued := find_issued_document(tx, text, side)):
         bodies = (decode_direct_message(data).body for data in tx.messages.list_thread(issued.thread_id))
         if any("collective" in body and body.get("number") == issued.number for body in bodies):
             raise InvalidInputError("{number} is a monthly invoice. Enter an order number.", number=issued.number)
@@ -413,6 +413,14 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
             "Several orders match '{text}'. Enter one of these IDs: {choices}.", text=text, choices=", ".join(choices)
         )
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
+
+
+def find_issued_document(tx: Transaction, text: str, side: str) -> IssuedInvoiceRow | None:
+    """Return the invoice or credit note whose number was entered in place of an order. An order's number wins."""
+    orders = tx.table(OrderTable).find_by_reference(text.strip())
+    if side == OrderSide.BUYER or any(side in ("", row.side) for row in orders):
+        return None
+    return tx.table(IssuedInvoiceTable).find(text.strip())
 
 
 def find_receivable(tx: Transaction, text: str) -> OrderRow:

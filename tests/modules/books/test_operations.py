@@ -6,11 +6,12 @@ import io
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 from zipfile import ZipFile
 
 import pytest
 
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport, MapAccount
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
@@ -20,7 +21,13 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
+from coopnode.shop.invoices.rpc_schemas import (
+    CheckInvoice,
+    ExportOrderDocument,
+    IssueInvoice,
+    SetInvoiceSettings,
+    VoidInvoice,
+)
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.automatic_texts import NOT_PAID
 from coopnode.shop.orders.operations import send_order_event
@@ -181,8 +188,25 @@ def test_invoice_number_finds_only_its_own_order(env: OrderEnvironment) -> None:
             env.send_event("anna", first, "invoice", number=taken)
     set_terms(env, credit_limit="100", monthly_invoice=True)
     ship_orders(env, [("PAN", 1)], [("PAN", 1)])
+    (monthly,) = run(env, IssueMonthlyInvoice, customer="bert")["numbers"]
     with pytest.raises(InvalidInputError, match="is a monthly invoice"):
-        env.view_order("anna", run(env, IssueMonthlyInvoice, customer="bert")["numbers"][0])
+        env.view_order("anna", monthly)
+    assert run(env, ExportOrderDocument, order=monthly, kind="invoice")["number"] == monthly
+
+
+def test_invoice_number_means_that_invoice_and_not_the_orders_latest(env: OrderEnvironment) -> None:
+    order = env.buy(("PAN", 2))
+    env.send_event("anna", order, "invoice", lines=[[0, 1]])
+    first, second = (row["number"] for row in env.send_event("anna", order, "invoice")["invoices"])
+    assert run(env, ExportOrderDocument, order=first, kind="invoice")["number"] == first
+    run(env, VoidInvoice, order=first)
+    note = ElementTree.fromstring(load_invoice_file(env, "anna", order, "credit-note"))
+    assert note.findtext("{*}BillingReference/{*}InvoiceDocumentReference/{*}ID") == first
+    number = note.findtext("{*}ID")
+    with pytest.raises(NodeError):
+        run(env, VoidInvoice, order=number)
+    run(env, VoidInvoice, order=second)
+    assert run(env, ExportOrderDocument, order=number, kind="credit-note")["number"] == number
 
 
 def test_dates_are_the_shops_and_a_payment_has_its_own(env: OrderEnvironment) -> None:
