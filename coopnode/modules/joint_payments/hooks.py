@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
 from coopnode.modules.joint_payments.tables import CollectingTable
-from coopnode.modules.joint_payments.views import list_accounts
+from coopnode.modules.joint_payments.views import has_treasurer, list_accounts
 from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -31,13 +31,17 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
-    """Count the buyers who are owed money, and the open payments that will not settle by themselves."""
+    """Count the buyers who are owed money, and the open payments and debts that will not settle by themselves."""
     titles = {
         ("refund_due",): _("Joint payments to refund"),
         (*OPEN_STATUSES, "paid"): _("Joint payments to follow up"),
     }
     for statuses, title in titles.items():
         count = tx.table(OrderTable).count(OrderFilter(COLLECTOR_SIDE, needs_action=True, payment_statuses=statuses))
+        yield hooks.MemberTask(title, count, "/admin/payments/joint", "payments:read")
+    if context.coop and not has_treasurer(context):
+        count = sum(bool(row.owed.minor) for row in list_accounts(tx, context))
+        title = _("Collected money to settle without a treasurer")
         yield hooks.MemberTask(title, count, "/admin/payments/joint", "payments:read")
 
 

@@ -104,7 +104,10 @@ def list_payments(
         for row in tx.table(OrderTable).search(order_filter, schemas.PAGE_SIZE, offset)
     ]
     return schemas.JointPaymentList(
-        views.list_accounts(tx, context), payments, tx.table(OrderTable).count(order_filter)
+        views.list_accounts(tx, context),
+        payments,
+        tx.table(OrderTable).count(order_filter),
+        views.get_treasurer_warning(context),
     )
 
 
@@ -246,6 +249,11 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
         )
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
     if earlier_minor > 0 and left_minor > current_minor:
+        if not views.has_treasurer(context):
+            raise InvalidInputError(
+                "{amount} is on an earlier statement, which only a treasurer can settle. Propose an election.",
+                amount=format_money(earlier_minor, account.currency),
+            ).for_field("amount")
         raise InvalidInputError(
             "{amount} is on an earlier statement, and must be paid through the co-op. If you have received it, pay it "
             "back.",

@@ -41,7 +41,7 @@ from tests.modules.books.bookkeeping import set_time
 from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart
 from tests.modules.stripe.card_shop import CardShop
 from tests.shop.orders.amending import amend
-from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.message_recovery import back_up, restore
@@ -727,6 +727,20 @@ async def test_pages_explain_a_refund_that_is_due_and_a_debt_that_waits(coop: Co
         text = parse_page(await admin.get("/admin/treasury/statement?period=2028-01")).text
         assert "Nothing is due now." in text
         assert "only after payment from bert" in text
+
+
+async def test_coop_without_a_treasurer_is_told_to_settle_within_the_month(coop: CollectingCoop) -> None:
+    assert not coop.run("anna", schemas.ListJointPayments)["warning"]
+    appoint_treasurer(coop.env.net, "cara", until_ms=1)
+    assert list_tasks(coop) == []
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    assert list_tasks(coop) == ["Collected money to settle without a treasurer"]
+    set_time(coop.env, "2028-01-05T09:00Z")
+    with pytest.raises(InvalidInputError, match="only a treasurer can settle"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="23.80")
+    async with serve_member(coop.env.net, "anna") as node:
+        admin = await log_in_admin(node)
+        assert "The co-op has no treasurer." in parse_page(await admin.get("/admin/payments/joint")).text
 
 
 def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None:
