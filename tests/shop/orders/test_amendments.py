@@ -15,7 +15,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders import descriptions
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList, ReportShortage, UpdateOrders
-from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
 from tests.support.order_emails import render_seller_email
@@ -185,6 +185,44 @@ def test_final_weight_keeps_an_offered_substitute(shop: OrderEnvironment, action
     amend(shop, order, ("CHEESE", "0.52"))
     answer(shop, order, action)
     assert shop.view_order("bert", order)["total"]["minor"] == total_minor
+
+
+@pytest.mark.parametrize(
+    ("change", "accepted"),
+    [
+        (lambda shop, order: amend(shop, order, ("CHEESE", "0.52")), {"MILK": 6}),
+        (lambda shop, order: amend(shop, order, prices={"MILK": 10, "PAN": 100}), {"MILK": 6}),
+        (lambda shop, order: amend(shop, order, discount_minor=100), {"MILK": 6}),
+        (lambda shop, _order: run(shop, ReportShortage, sku="MILK", available=4), {"MILK": 4}),
+        (lambda shop, _order: run(shop, ReportShortage, sku="MILK", available=4, substitute="NET"), {"NET": 2}),
+        (lambda shop, _order: run(shop, ReportShortage, sku="MILK", available=4, substitute="SCREW"), {"SCREW": 3}),
+    ],
+    ids=["weight", "price", "discount", "shortage", "other substitute", "same substitute"],
+)
+@pytest.mark.parametrize("action", ["accept_amendment", "reject_amendment"])
+def test_offered_substitute_outlasts_the_sellers_other_changes(
+    shop: OrderEnvironment, change: Any, accepted: dict[str, int], action: str
+) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"), ("PAN", 1), ("MILK", 6))
+    run(shop, ReportShortage, sku="PAN", available=0, substitute="SCREW")
+    change(shop, order)
+    before = shop.view_order("bert", order)
+    assert "without a substitute" not in str(before["history"])
+    answer(shop, order, action)
+    after = shop.view_order("bert", order)
+    supplied = {line["sku"]: line["supplied"] for line in after["lines"]}
+    assert supplied["PAN"] == get_stock(shop, "PAN") == 0
+    if action == "accept_amendment":
+        assert supplied.items() >= ({"SCREW": 1} | accepted).items()
+        assert after["total"] == before["pending_amendment"]["total"]["after"]
+    else:
+        assert (after["pending_amendment"], get_stock(shop, "SCREW")) == (None, 100)
+
+
+def test_correcting_a_phone_order_does_not_accept_its_substitute(shop: OrderEnvironment) -> None:
+    order = run(shop, CreateOrder, items=[{"sku": "PAN", "quantity": 1}, {"sku": "NET", "quantity": 1}])["id"]
+    run(shop, ReportShortage, sku="PAN", available=0, substitute="SCREW")
+    assert amend(shop, order, prices={"NET": 10})["pending_amendment"] is not None
 
 
 def test_final_weight_does_not_cost_free_shipping(shop: OrderEnvironment) -> None:

@@ -26,7 +26,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts, debt_controls, reservations, seller_automation, sending
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders.amendments import drafts, repricing, views, weights
+from coopnode.shop.orders.amendments import drafts, repricing, substitutes, views, weights
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.offers import check_quantity
@@ -70,9 +70,12 @@ def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges,
         weighed = recording.load_sale(tx, context, thread_id)
         if weighed.pending_amendment is None and (proposal := drafts.renew_proposal(weighed, order, body)):
             recording.send_seller_event(mailbox, weighed, proposal)
-    elif is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
+    elif is_entered_by_seller(order):
+        amended = recording.load_sale(tx, context, thread_id)
+        if amended.pending_amendment is None or substitutes.is_offer_pending(amended):
+            return
         # The customer has agreed as they ordered: by phone or in person.
-        consent = {"amendment": pending.message_id.hex()}
+        consent = {"amendment": amended.pending_amendment.message_id.hex()}
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
 
 

@@ -1,19 +1,23 @@
 """Substitutes that a seller offers in a shortage.
 
 The offer is an ordinary amendment with the extra field `shortage`. Unless the buyer accepts it, the missing goods would
-stay in the order, so the seller's node takes them out as soon as no change is pending.
+stay in the order, so the seller's node takes them out as soon as no change is pending. By the order's rules, the
+seller's next amendment or cancellation ends an offer too; the node then makes it again.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import cast
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import reducer
-from coopnode.protocol.orders.bodies import EventBody, select_fields
+from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.bodies import EventBody, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -21,10 +25,35 @@ from coopnode.shop.orders import automatic_texts
 from coopnode.shop.orders.amendments import drafts, removals, repricing
 from coopnode.shop.payments.status import iter_events
 
+_CHANGE_KINDS = (
+    OrderEventKind.AMEND,
+    OrderEventKind.ACCEPT_AMENDMENT,
+    OrderEventKind.REJECT_AMENDMENT,
+    OrderEventKind.CANCEL,
+)
+
 
 def is_offer(event: OrderEvent) -> bool:
     """Return whether an event proposes a substitute for missing goods."""
     return event.is_proposal and event.message.body.get("shortage") is True
+
+
+def is_offer_pending(order: OrderState) -> bool:
+    """Return whether a substitute awaits the buyer's answer."""
+    return order.pending_amendment is not None and order.pending_amendment.body.get("shortage") is True
+
+
+def get_offered_quantities(order: OrderState, missing_sku: str, *, keep_selling: bool) -> dict[str, Quantity]:
+    """Return the quantities, by SKU, on which an offer for *missing_sku* builds: those of a pending offer, if any."""
+    current = removals.get_quantities(order)
+    if order.pending_amendment is None or not is_offer_pending(order):
+        return current
+    offer = order.pending_amendment.body
+    offered = removals.get_quantities(preview_amendment(order, offer))
+    is_correction = offered[missing_sku] < current[missing_sku]
+    # One amendment restocks either all that it removes, or nothing.
+    has_same_restock = keep_selling == (offer.get("restock") is False)
+    return offered if has_same_restock and not is_correction else current
 
 
 def find_missing(order: OrderState) -> dict[int, Quantity]:
@@ -38,9 +67,12 @@ def find_missing(order: OrderState) -> dict[int, Quantity]:
 
 
 def build_next_event(mailbox: MessageBox, order: OrderState) -> EventBody | None:
-    """Return the event that takes out missing goods once their substitute was declined, withdrawn or replaced."""
+    """Return the event that renews an interrupted offer, or takes out missing goods once their offer has ended."""
     if order.pending_amendment is not None or not (missing := find_missing(order)):
         return None
+    with suppress(ProtocolError):
+        if renewal := _renew_offer(order, missing):
+            return renewal
     current = removals.get_quantities(order)
     skus = {order.lines[number].quoted["sku"]: quantity for number, quantity in missing.items()}
     quantities = {sku: current[sku] - quantity for sku, quantity in skus.items()}
@@ -58,6 +90,33 @@ def build_next_event(mailbox: MessageBox, order: OrderState) -> EventBody | None
         "reason": automatic_texts.NOT_SUBSTITUTED,
         "restock": False,
     }
+
+
+def _renew_offer(order: OrderState, missing: Mapping[int, Quantity]) -> EventBody | None:
+    """Return the last offer again, if only the seller's own changes have ended it. Raises ProtocolError."""
+    events = list(iter_events(order, *_CHANGE_KINDS))
+    position = max(number for number, event in enumerate(events) if event.is_proposal)
+    offer, *later = events[position:]
+    is_answered = any(event.side is OrderSide.BUYER or event.kind is OrderEventKind.REJECT_AMENDMENT for event in later)
+    if not is_offer(offer) or not later or is_answered:
+        return None
+    changed = [change for event in later for change in event.body.get("changes", ())]
+    repriced = {change["line"] for change in changed if "price" in change}
+    settled = {change["line"] for change in changed if "quantity" in change}
+    settled |= {number for event in later for number, _quantity in event.body.get("lines", ())}
+    changes = [
+        omit_fields(change, "price") if change["line"] in repriced else change
+        for change in offer.body.get("changes", ())
+        if "quantity" in change and (change["line"] in missing or change["line"] not in settled)
+    ]
+    if not any(change["line"] in missing for change in changes):
+        return None
+    body = select_fields(offer.body, "event", "additions", "shipping", "reason", "restock")
+    if any("shipping" in event.body for event in later):
+        body = omit_fields(body, "shipping")
+    body = cast("EventBody", {**body, "changes": changes, "shortage": True})
+    body["total_minor"] = preview_amendment(order, body).total.total_minor
+    return body if reducer.validate_event(order, OrderSide.SELLER, body).pending_amendment else None
 
 
 def _find_limits(order: OrderState) -> dict[int, tuple[Quantity, EventBody]]:

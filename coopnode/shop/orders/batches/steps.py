@@ -31,7 +31,7 @@ from coopnode.shop.orders import (
     staff_orders,
     uncollected,
 )
-from coopnode.shop.orders.amendments import removals
+from coopnode.shop.orders.amendments import substitutes
 from coopnode.shop.orders.amendments.operations import offer_substitute
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.amendments.weights import find_ready_notice, list_unweighed_lines
@@ -92,13 +92,15 @@ def substitute_missing(missing: Mapping[int, Quantity], sku: str, sale: BulkSale
     """Propose the same quantity of the product *sku* in place of what is missing, by line."""
     if not sale.order.number:
         raise InvalidInputError("It was not accepted yet.")
-    current = removals.get_quantities(sale.order)
     missing_sku = sale.order.lines[min(missing)].quoted["sku"]
     quantity = sum(missing.values())
+    offered = substitutes.get_offered_quantities(sale.order, missing_sku, keep_selling=keep_selling)
+    offered[missing_sku] -= quantity
+    offered[sku] = offered.get(sku, 0) + quantity
     with i18n.use_locale(sale.buyer_locale):
         notice = _("We have run short and offer a substitute. If you decline, only the missing items are canceled.")
     changes = OrderChanges(
-        quantities=[(missing_sku, current[missing_sku] - quantity), (sku, current.get(sku, 0) + quantity)],
+        quantities=list(offered.items()),
         reason=f"{notice} {sale.text}".strip().encode()[:MAX_REASON_BYTES].decode(errors="ignore"),
     )
     offer_substitute(MessageBox(sale.tx, sale.context), sale.thread_id, changes, keep_selling=keep_selling)
