@@ -21,7 +21,13 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import indexing, sending
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from coopnode.shop.orders.batches.rpc_schemas import BulkStep, GetDeliveryList, ReportShortage, UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import (
+    BulkStep,
+    GetDeliveryList,
+    GetPickList,
+    ReportShortage,
+    UpdateOrders,
+)
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.rpc_schemas import CloseOrder, EraseCustomerData, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -252,6 +258,14 @@ def test_missing_goods_leave_the_orders_whatever_becomes_of_their_substitute(
     if not keep_selling:  # Nothing is owed any more, so canceled goods go back on sale.
         shop.send_event("bert", orders[0], "cancel")
         assert context.database.read(load_quantity, context, "flour") == 3_000
+
+
+def test_lists_leave_out_goods_that_a_substitute_may_replace(shop: OrderEnvironment, orders: list[str]) -> None:
+    run(shop, ReportShortage, sku="flour", available=4, substitute="salt")
+    flour = run(shop, GetPickList)["items"][0]
+    assert [(order["quantity"], order["backordered"]) for order in flour["orders"]] == [(3, 0), (1, 0)]
+    goods = {stop["id"]: [item[0] for item in stop["goods"]] for stop in run(shop, GetDeliveryList)["stops"]}
+    assert [goods[order] for order in orders] == [["3"], ["1", "1"], []]
 
 
 def test_shortage_cancels_where_the_substitute_runs_out(shop: OrderEnvironment, orders: list[str]) -> None:

@@ -100,7 +100,15 @@ def _mark_backorders(tx: Transaction, context: NodeContext, item: schemas.PickLi
         return
     deficit = decode_decimal(Decimal(deficit_milli) / 1_000)
     thread_ids = tx.table(OrderTable).list_unfulfilled([item.sku])
-    orders = filter(None, (loading.reduce_thread(load_thread(tx, thread_id)) for thread_id in thread_ids))
+    orders = list(filter(None, (loading.reduce_thread(load_thread(tx, thread_id)) for thread_id in thread_ids)))
+    # Goods for which a substitute is on offer are part of the deficit, but nobody waits for them.
+    substituted = sum(
+        quantity
+        for order in orders
+        for line, quantity in substitutes.find_missing(order).items()
+        if order.lines[line].quoted["sku"] == item.sku
+    )
+    deficit = max(0, deficit - substituted)
     listed = {demand.id: demand for demand in item.orders}
     for order in sorted(orders, key=lambda order: (order.history[0].message.sent_at_ms, order.number), reverse=True):
         needed = sum(quantity for line, quantity in iter_demand(order) if order.lines[line].quoted["sku"] == item.sku)
@@ -185,7 +193,7 @@ def _iter_stops(
     charged = set()
     for row, order in iter_orders(tx, rows):
         stop = _build_stop(tx, catalog, row, order)
-        if not stop.goods:
+        if not stop.goods and not substitutes.is_offer_pending(order):
             continue
         payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
         # A joint payment is collected once, and where the buyer is met: not where a carrier loads the goods.
@@ -235,8 +243,10 @@ def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: O
 
 def _describe_goods(order: OrderState) -> Iterator[str]:
     packed = [dict(shipment.lines) for shipment in list_open_shipments(order)]
+    missing = substitutes.find_missing(order)
     for number, line in enumerate(order.lines):
         quantity = line.unfulfilled + min(line.in_transit, sum(contents.get(number, 0) for contents in packed))
+        quantity -= missing.get(number, 0)
         if quantity and is_physical(line.quoted):
             yield format_sale_item(line.quoted, quantity)
 
