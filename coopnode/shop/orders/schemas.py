@@ -160,6 +160,7 @@ class AmendmentSchema(ApiResponse, frozen=True, kw_only=True):
     reason: str
     needs_consent: bool
     declining_cancels: Annotated[bool, describe_field("If the buyer declines, what has not shipped is canceled.")]
+    is_shortage: Annotated[bool, describe_field("It offers a substitute. Declining cancels the missing goods.")]
     lines: tuple[AmendedLineSchema, ...]
     discount: AmountChangeSchema
     shipping_fee: AmountChangeSchema

@@ -17,7 +17,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders import buyer_automation
-from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import ReportShortage, UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData, GetOrder
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -352,3 +352,14 @@ async def test_prepaid_order_that_weighs_light_keeps_its_packing_step(
     for text in (owner, helper):
         assert step in text.partition("More actions")[0]
         assert text.count("Fulfill items") == 1
+
+
+async def test_pages_say_what_ends_the_offer_of_a_substitute(market: OrderEnvironment) -> None:
+    stock_shop(market)
+    order = pick_up(market, ("PAN", 2))
+    market.send_event("anna", order, "accept")
+    order_environment.run(market, ReportShortage, sku="PAN", available=1, substitute="SCREW")
+    async with serve_member(market.net) as node:
+        session = await log_in_admin(node)
+        assert "without the missing items" in parse_page(await session.get(f"{ORDERS}/{order}")).text
+        assert "ends the offer" in parse_page(await session.get(f"{ORDERS}/{order}/edit")).text

@@ -45,6 +45,7 @@ def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes =
         reason=automatic_texts.translate_text(reason),
         needs_consent=amendments.needs_consent(order, amended),
         declining_cancels=reason == automatic_texts.REPRICED and bool(uncollected.build_ending_event(order, reason)),
+        is_shortage=body.get("shortage") is True,
         lines=lines,
         discount=compare(*(sum(share.amount_minor for share in part.allowances) for part in (old_total, total))),
         shipping_fee=compare(*(sum(share.amount_minor for share in part.shipping) for part in (old_total, total))),
