@@ -43,6 +43,11 @@ def build_event(order: OrderState, draft: OrderState, reason: str = "") -> Event
     return {"event": OrderEventKind.AMEND.value, "total_minor": draft.total.total_minor, **fields}
 
 
+def is_shortage(amendment: Mapping[str, object]) -> bool:
+    """Return whether an amendment has the hint that it substitutes missing goods. The order's rules ignore it."""
+    return amendment.get("shortage") is True
+
+
 def join_proposal(order: OrderState, weighing: EventBody) -> EventBody:
     """Return final weights that need consent together with the pending amendment, and other weights as they are."""
     if not needs_consent(order, preview_amendment(order, weighing)):
@@ -65,7 +70,7 @@ def _get_proposal(order: OrderState, weighing: EventBody) -> EventBody:
     """Return the pending amendment as it was sent, without its changes to the weighed lines."""
     event = next(event for event in reversed(order.history) if event.is_proposal and event.reason is None)
     proposal = select_fields(event.body, "event", "additions", "shipping", "reason", "restock")
-    if event.message.body.get("shortage") is True:
+    if is_shortage(event.body):
         proposal = cast("EventBody", {**proposal, "shortage": True})
     weighed_lines = {change["line"] for change in weighing.get("changes", ())}
     if changes := [change for change in event.body.get("changes", ()) if change["line"] not in weighed_lines]:

@@ -35,12 +35,12 @@ _CHANGE_KINDS = (
 
 def is_offer(event: OrderEvent) -> bool:
     """Return whether an event proposes a substitute for missing goods."""
-    return event.is_proposal and event.message.body.get("shortage") is True
+    return event.is_proposal and drafts.is_shortage(event.body)
 
 
 def is_offer_pending(order: OrderState) -> bool:
     """Return whether a substitute awaits the buyer's answer."""
-    return order.pending_amendment is not None and order.pending_amendment.body.get("shortage") is True
+    return order.pending_amendment is not None and drafts.is_shortage(order.pending_amendment.body)
 
 
 def get_offered_quantities(order: OrderState, missing_sku: str, *, keep_selling: bool) -> dict[str, Quantity]:

@@ -12,6 +12,7 @@ from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.orders import automatic_texts, uncollected
+from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema
 
 
@@ -45,7 +46,7 @@ def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes =
         reason=automatic_texts.translate_text(reason),
         needs_consent=amendments.needs_consent(order, amended),
         declining_cancels=reason == automatic_texts.REPRICED and bool(uncollected.build_ending_event(order, reason)),
-        is_shortage=body.get("shortage") is True,
+        is_shortage=drafts.is_shortage(body),
         lines=lines,
         discount=compare(*(sum(share.amount_minor for share in part.allowances) for part in (old_total, total))),
         shipping_fee=compare(*(sum(share.amount_minor for share in part.shipping) for part in (old_total, total))),
