@@ -63,11 +63,22 @@ def send_application(
     account = mailbox.tx.table(TradeAccountTable).get(
         seller, company.customer_id if company else mailbox.context.member_id
     )
-    if account is not None and account.status != AccountStatus.DECLINED:
-        return False
     previous = 0 if account is None else max(account.application_revision, account.answered_revision)
+    if account is not None and is_taken_elsewhere(mailbox.context, account):
+        erase_account(mailbox.tx, account)
+    elif account is not None and account.status != AccountStatus.DECLINED:
+        return False
     _send_to_seller(mailbox, seller, TradeMessageType.APPLICATION, previous, company, details)
     return True
+
+
+def is_taken_elsewhere(context: NodeContext, account: TradeAccountRow) -> bool:
+    """Return whether a seller has turned this node away because the company has an account through another.
+
+    The seller does not tell this node when it declines that account, so the company may try again at any time.
+    """
+    is_involved = context.member_id in (account.seller, account.home, account.candidate)
+    return account.status == AccountStatus.PENDING and not is_involved
 
 
 def announce_move(mailbox: MessageBox, seller: bytes, company: CompanyCredentials) -> None:

@@ -33,12 +33,19 @@ def review_claim(mailbox: MessageBox, message: DirectMessage, account: TradeAcco
         if account.transfer_key in (b"", key):
             return updated
         return publish_home(mailbox, updated._replace(candidate=b""), account)
-    if sequence <= account.sequence:  # sent before a later move or key
+    # Anyone with an export can raise the sequence, so it must not keep the company from applying.
+    is_new_applicant = (
+        sender != account.home
+        and message.body["type"] == TradeMessageType.APPLICATION
+        and message.body["revision"] > account.application_revision
+    )
+    is_current = sequence > account.sequence  # otherwise it was sent before a later move or key
+    if not is_current and not is_new_applicant:
         return None
     if account.status == AccountStatus.DECLINED:  # there are no terms to protect
         updated = account._replace(home=sender, candidate=b"", sequence=sequence, transfer_key=key)
         return publish_home(mailbox, updated, account)
-    if key == account.transfer_key:
+    if is_current and key == account.transfer_key:
         publish_home(mailbox, account._replace(candidate=sender), account)
     elif sender != account.seller:
         _send_home(mailbox, account, sender)

@@ -21,6 +21,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     DecideCustomerMove,
     GetCustomer,
     IssueMonthlyInvoice,
+    SetCustomerTerms,
 )
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -152,6 +153,32 @@ def test_export_brings_no_terms_and_a_new_key_revokes_it(env: CompanyEnvironment
     moved = import_on(env, site, export(env))
     confirm_as_seller(env, site)
     assert (has_terms(moved), has_terms(env)) == (True, False)
+
+
+@pytest.mark.parametrize("site", ["cora", "anna"])
+@pytest.mark.parametrize("is_key_replaced", [False, True])
+def test_declined_application_from_an_export_does_not_shut_the_company_out(
+    env: CompanyEnvironment, site: str, is_key_replaced: bool
+) -> None:
+    def apply(applicant: CompanyEnvironment) -> tuple[str, str]:
+        env.shop.net.clock.tick(1)
+        applicant.act(suppliers.apply_to_sellers, applicant.user_ids[ADMIN], ["cora"])
+        customer = env.shop.net.run_operation("cora", rpc(GetCustomer), customer=ADDRESS.name)
+        return customer["home_name"], customer["status"]
+
+    thief = import_on(env, site, export(env))
+    apply(thief)
+    if is_key_replaced:
+        for company in (env, thief):
+            env.shop.net.clock.tick(1)
+            company.act(transfer.replace_key, company.user_ids[ADMIN])
+    assert apply(env) == (site, "pending")
+    env.shop.post.execute("cora", rpc(SetCustomerTerms), customer=ADDRESS.name, status="declined")
+    assert apply(env) == ("bert", "pending")
+    assert apply(thief) == ("bert", "pending")
+    env.shop.post.execute("cora", rpc(SetCustomerTerms), customer=ADDRESS.name, status="approved")
+    account = load_account(env.shop, "bert", env.shop.net["cora"].member_id, env.company.customer_id)
+    assert (account.home, account.status) == (env.shop.net["bert"].member_id, "approved")
 
 
 def test_export_does_not_revive_the_terms_of_a_closed_company(env: CompanyEnvironment) -> None:

@@ -14,6 +14,7 @@ from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
 from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.trade_accounts import views
+from coopnode.modules.trade_accounts.accounts import is_taken_elsewhere
 from coopnode.modules.trade_accounts.price_lists import contracts, operations
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -41,13 +42,18 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         # If this node's member is the seller, the row has terms even though the account belongs to another site.
         elsewhere = {row.seller.hex() for row in rows if row.home != context.member_id}
         own = [view for view in accounts if view.seller not in elsewhere]
+        taken = {row.seller.hex() for row in rows if is_taken_elsewhere(context, row)}
         return {
             "accounts": own,
             "elsewhere": [
-                (view.seller_name, view.candidate == context.member_id.hex()) for view in accounts if view not in own
+                (view.seller_name, view.candidate == context.member_id.hex(), view.seller in taken)
+                for view in accounts
+                if view not in own
             ],
             "candidates": {view.candidate: view.candidate_name for view in own if view.candidate},
-            "sellers": views.list_other_sellers(context, catalog, accounts),
+            "sellers": views.list_other_sellers(
+                context, catalog, [view for view in accounts if view.seller not in taken]
+            ),
         }
 
     async def confirm_move(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
