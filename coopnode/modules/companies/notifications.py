@@ -5,18 +5,23 @@ from __future__ import annotations
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow, PurchaseRow
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import emails
 from coopnode.shop.invoices.emails import BILLING_EVENTS, queue_billing_email
 from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.descriptions import NOTIFIABLE_EVENTS, format_notification
 from coopnode.shop.orders.loading import load_customer_details
 from coopnode.shop.orders.notifications import get_access_token
 from coopnode.shop.orders.tables.orders import OrderTable
+
+_PROGRESS_EVENTS = set(NOTIFIABLE_EVENTS[OrderSide.BUYER]) - {*BILLING_EVENTS, OrderEventKind.QUOTE}
+"""Bills go to the billing address, and quotes to the approvers."""
 
 
 def queue_email(
@@ -57,6 +62,7 @@ def notify_company(
             queue_billing_email(tx, context, order, event, company.email)
     if not purchase.requester:  # The seller's staff record the consent to a change.
         return
+    _notify_in_place_of_requester(tx, context, purchase, order, events)
     if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
         limit = tx.table(OrderTable).get_price_limit(thread_id)
         if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:
@@ -69,6 +75,32 @@ def notify_company(
     for user in tx.table(CompanyTable).list_users(purchase.account_id):
         if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
             queue_email(tx, context, user, subject, text, path)
+
+
+def _notify_in_place_of_requester(
+    tx: Transaction, context: NodeContext, purchase: PurchaseRow, order: OrderState, events: list[OrderEvent]
+) -> None:
+    """Tell the administrators what becomes of an order whose requester has left the company."""
+    events = [
+        event for event in events if event.reason is None and event.kind in _PROGRESS_EVENTS and not event.is_proposal
+    ]
+    users = tx.table(CompanyTable).list_users(purchase.account_id) if events else []
+    users = [user for user in users if user.user_id is not None]
+    if any(user.email == purchase.requester for user in users):
+        return
+    text = Message(
+        "Whoever ordered {number} has left your company. See the order:", number=purchase.purchase_order_number
+    )
+    for user in users:
+        if CompanyRole.ADMINISTRATOR not in user.roles:
+            continue
+        path = f"/order/{get_access_token(tx, context, purchase.cart_id)}"
+        for event in events:
+            name = CatalogReader(tx, context).get_member_name(event.message.member_id)
+            with i18n.use_locale(user.language):
+                subject = format_notification(str(event.kind), OrderSide.BUYER, number=order.number, name=name)
+                email = emails.QueuedEmail(user.email, user.language, subject, text.translate(), path)
+            emails.queue_email(tx, context, email)
 
 
 def get_contact(tx: Transaction, purchase: PurchaseRow, order: OrderState) -> str:

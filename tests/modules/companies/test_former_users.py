@@ -16,7 +16,7 @@ from tests.modules.companies import company_environment
 from tests.modules.companies.company_shop import ADA, DETAILS, PATH, RITA, coop, open_checkout, set_up_company, shop
 from tests.modules.goal_rooms.selling import PURCHASE, open_offer
 from tests.support.buyer_browser import find_path, take_emails
-from tests.support.notifications import take_due_emails
+from tests.support.notifications import list_queued_emails, take_due_emails
 from tests.support.web_harness import RunningNode
 
 __all__ = ["coop", "shop"]
@@ -43,6 +43,21 @@ async def test_order_links_and_emails_end(shop: RunningNode) -> None:
         assert (await rita.post(path, {"action": "cancel", "order": sale.id})).status == 404
         await shop.node.execute(SubmitOrderAction(sale.id, "payment_reminder", side="seller"))
     assert {email["To"] for email in await take_emails(shop)} == {ADA}
+
+
+@pytest.mark.parametrize("action", ["cancel", "shipment", "comment"])
+def test_administrators_hear_of_their_open_orders(tmp_path: Path, action: str) -> None:
+    env = company_environment.create_company_environment(tmp_path)
+    home = env.shop.net[env.home].context
+    home.config = replace(home.config, smtp_server="localhost:25")
+    env.buy_flour(RITA, 1)
+    order = env.list_sales()[0]["id"]
+    env.shop.send_event("anna", order, "comment", text="Ships on Friday.")
+    env.call(removal.remove_user, env.company.account_id, RITA)
+    env.shop.send_event("anna", order, action, **({"text": "Sold out."} if action == "comment" else {}))
+    emails = env.call(lambda tx, _: list_queued_emails(tx))
+    assert [email.address for email in emails if "has left" in email.text] == [company_environment.ADMIN]
+    env.shop.net.close()
 
 
 def test_seller_who_emails_in_place_of_the_site_stops(tmp_path: Path) -> None:
