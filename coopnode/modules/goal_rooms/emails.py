@@ -48,6 +48,8 @@ def build_notification(
     )
     details = {"kind": "room", "room": room_id.hex()}
     if seat == MEMBER_SEAT:
+        if notice.event_kind == RoomNotificationKind.LINK:
+            summary = _("A guest's link to a goal room was revoked. Send them the new one, under Participants.")
         page_url = f"{url}/admin/rooms/{room_id.hex()}"
         return build_link_notification(context, notice, summary, page_url, details) if rooms.has_room(room_id) else None
     guest = rooms.get_guest_by_seat(room_id, seat)

@@ -95,6 +95,16 @@ def revoke_user_links(tx: Transaction, context: NodeContext, username: str) -> N
         revoke_link(tx, context, guest, username)
     for guest in known:  # Only now, so that no new link goes to an address of the user.
         _revoke_reachable_links(tx, context, guest.room_id, guest.seat)
+    for room_id in dict.fromkeys(guest.room_id for guest in known if not _is_emailed(tx, context, guest)):
+        notifications.queue_notifications(
+            tx, context, room_id, service.MEMBER_SEAT, [notifications.RoomNotificationKind.LINK]
+        )
+
+
+def _is_emailed(tx: Transaction, context: NodeContext, guest: RoomGuestRow) -> bool:
+    """Return whether a new link reaches a guest without the member's help."""
+    consent = tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(guest.room_id, guest.seat))
+    return bool(context.config.smtp_server) and consent in (EmailConsent.CONFIRMED, EmailConsent.PENDING)
 
 
 def revoke_company_links(tx: Transaction, context: NodeContext, removal: BusinessUserRemoval) -> None:

@@ -11,12 +11,12 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import translate_message, use_locale
 from coopnode.common.permissions import Role
 from coopnode.modules.goal_rooms import actions, guests, service, steps
-from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl, GetRoom, ResetGuestLink, ShowGuestLink
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, GetCalendarUrl, GetRoom, ResetGuestLink, ShowGuestLink
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart.checkout import submit_buyer_event
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, SetUser
+from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, ResetUser, SetUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.modules.goal_rooms.selling import (
     PROSPECT,
@@ -232,8 +232,13 @@ def test_order_says_if_staff_could_have_placed_it(room_env: RoomEnvironment, cha
     assert ("staff of solar" in get_sale(room_env, room)["note"]) == (channel != "invited address")
 
 
-@pytest.mark.parametrize("change", [{}, {"is_disabled": True}, {"role": "accountant"}])
-async def test_former_staff_lose_the_links_that_they_saw(room_env: RoomEnvironment, change: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    ("operation", "change"),
+    [(RemoveUser, {}), (ResetUser, {}), (SetUser, {"is_disabled": True}), (SetUser, {"role": "accountant"})],
+)
+async def test_former_staff_lose_the_links_that_they_saw(
+    room_env: RoomEnvironment, operation: Any, change: dict[str, Any]
+) -> None:
     rooms = [open_for_prospect(room_env) for _ in range(2)]
     async with serve_member(room_env.net, "solar") as node:
         calendar = (await node.perform(rpc(GetCalendarUrl)))["path"]
@@ -242,9 +247,21 @@ async def test_former_staff_lose_the_links_that_they_saw(room_env: RoomEnvironme
         assert calendar not in (await accountant.get("/admin/rooms")).text
         manager = await log_in_as(node, Role.MANAGER)
         assert calendar in (await manager.get(f"/admin/rooms?link={rooms[0]}-1")).text
-        await node.perform(rpc(SetUser if change else RemoveUser), username="a-manager", **change)
+        await node.perform(rpc(operation), username="a-manager", **change)
         paths = [calendar, *(f"/room/{link['access_token']}" for link in links)]
         assert [(await node.get(path)).status for path in paths] == [404, 404, 200]
+
+
+@pytest.mark.parametrize("entered_by", [None, "ben", ""])
+def test_member_is_told_of_a_guest_who_lost_their_link(room_env: RoomEnvironment, entered_by: str | None) -> None:
+    configure(room_env, "solar", smtp_server="mail.example", email="owner@solar.example")
+    room_env.post.execute("solar", rpc(AddUser), username="ben", role="manager")
+    fields = {} if entered_by is None else {"email": GIL["email"], "user": entered_by}
+    room = room_env.post.execute("solar", rpc(CreateRoom), title="Bake", prospect="Gil", **fields)["room"]
+    room_env.post.execute("solar", rpc(ShowGuestLink), room_id=room, seat=PROSPECT, user="ben")
+    room_env.post.execute("solar", rpc(RemoveUser), username="ben")
+    is_told = "Send them the new one" in str(due_notifications(room_env, "solar"))
+    assert is_told == (entered_by != "")
 
 
 @pytest.mark.parametrize("is_reset", [False, True])

@@ -49,7 +49,8 @@ def set_second_factor_policy(state: CliContext, policy: str | None) -> None:
 def reset_user(state: CliContext, username: str) -> None:
     """Delete a user's credentials, log them out, and print a new link.
 
-    Use this if someone else may have had access to the account.
+    Use this if someone else may have had access to the account. Their open offers and quotes end, as do the goal room
+    links that they were shown.
     """
     _execute_and_invite(state, rpc_schemas.ResetUser(username))
 
