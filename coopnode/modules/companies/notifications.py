@@ -89,7 +89,7 @@ def _notify_in_place_of_requester(
     if any(user.email == purchase.requester for user in users):
         return
     text = Message(
-        "Whoever ordered {number} has left your company. See the order:", number=purchase.purchase_order_number
+        "The person who ordered {number} has left your company. See the order:", number=purchase.purchase_order_number
     )
     for user in users:
         if CompanyRole.ADMINISTRATOR not in user.roles:

@@ -198,7 +198,7 @@ def _reset_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rese
     tx.table(SessionTable).delete_for_user(user.user_id)
     _revoke_owner_secrets(tx, context, user)
     _revoke_known_invitations(tx, context, user)
-    # Whoever has used the account has had all of its permissions.
+    # An intruder in the account has had all of its permissions.
     hooks.revoke_user_secrets.run_with_disabled(tx, context, user.username, _get_role_permissions(user))
     return build_user_view(tx, user)
 
