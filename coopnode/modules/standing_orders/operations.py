@@ -300,6 +300,8 @@ def _choose_zone(tx: Transaction, context: NodeContext, drafts: list[SellerOrder
     for draft in drafts:
         if schedule := views.find_schedule(tx, context, draft):
             return schedule.time_zone
+    if context.config.time_zone:
+        return context.config.time_zone
     members = (context.member_id, *(draft.seller for draft in drafts))
     return next(filter(None, (get_default_zone(SellerTerms(tx, context, member)) for member in members)), "UTC")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, cast
@@ -152,6 +153,14 @@ def test_notice_and_then_one_order_across_clock_changes(site: Site) -> None:
     for moment in ("2027-03-29 04:00Z", "2027-03-28 04:00Z", "2027-03-29 04:00Z"):  # the clock is set back a day
         assert (site.run_at(moment), site.list_sales()) == ([], [FIRST, SECOND])
     assert (site.view().next_date, site.count_checkouts()) == ("2027-04-05", 2)
+
+
+def test_order_without_fixed_days_follows_the_time_zone_of_the_site(tmp_path: Path) -> None:
+    site = Site(create_company_environment(tmp_path))
+    with closing(site.shop.net):
+        site.context.config = replace(site.context.config, time_zone="America/Vancouver")
+        site.start_as_consumer()
+        assert site.view().time_zone == "America/Vancouver"
 
 
 def test_notice_names_the_product_that_has_sold_out(site: Site) -> None:
