@@ -15,7 +15,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message, translate_message
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.catalog.schemas import UnitPriceSchema
+from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.node.catalog.search.seller_ranking_factors import MemberLocations
 from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
 from coopnode.node.p2p import remote_catalogs
@@ -39,7 +39,13 @@ from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests.hooks import find_company_vat_id
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.cart.schemas import CartLineSchema, ConsolidatedDeliverySchema, GoodsDescription, SellerCartSchema
+from coopnode.shop.cart.schemas import (
+    CartLineSchema,
+    ConsolidatedDeliverySchema,
+    GoodsDescription,
+    SellerCartSchema,
+    UnmetMinimumSchema,
+)
 from coopnode.shop.discounts import codes
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.orders import addresses, customer_accounts, quotes, reservations, seen_goods, tax_exemptions
@@ -84,6 +90,7 @@ class SellerEstimate:
     offers_shipping: bool = False
     """Whether the seller ships at all, even if not to this destination or for this amount."""
     needs_location: bool = False
+    unmet_minimums: tuple[quotes.UnmetMinimum, ...] = ()
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
     payment_methods: tuple[PaymentOptionSchema, ...] = ()
@@ -218,6 +225,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         payment_methods=estimate.payment_methods,
         offers_shipping=estimate.offers_shipping,
         needs_location=estimate.needs_location,
+        unmet_minimums=() if estimate.collector_id else tuple(map(_build_unmet_minimum, estimate.unmet_minimums)),
         collector=None if estimate.collector_id is None else estimate.collector_id.hex(),
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
@@ -231,6 +239,16 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         if estimate.discount_code
         else None,
         discount_error=translate_message(estimate.discount_error or ""),
+    )
+
+
+def _build_unmet_minimum(unmet: quotes.UnmetMinimum) -> UnmetMinimumSchema:
+    method = unmet.method
+    return UnmetMinimumSchema(
+        name=quotes.get_method_name(method),
+        minimum=PriceSchema.from_minor(method.minimum_minor, method.currency),
+        missing=PriceSchema.from_minor(unmet.missing_minor, method.currency),
+        tax_included=method.tax_included,
     )
 
 
@@ -292,6 +310,7 @@ def _estimate_seller(
             lambda sku: reservations.get_available_quantity(tx, context, seller_terms, sku, b""),
             buyer,
         )
+        unmet_minimums = tuple(quotes.list_unmet_minimums(seller_terms, destination, quoted))
         number = next(
             (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
         )
@@ -327,6 +346,7 @@ def _estimate_seller(
             number,
             offers_shipping,
             needs_location=offers_shipping and "place" not in destination and any(m.within_m for m in shipping_terms),
+            unmet_minimums=unmet_minimums,
             payment_methods=_list_payment_options(context, seller_terms, currency, account, customer_id, can_collect),
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),

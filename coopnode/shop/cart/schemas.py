@@ -10,6 +10,8 @@ from typing import Annotated
 
 from msgspec import Meta, field
 
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_money
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
 from coopnode.node.catalog.schemas import PriceSchema, SellerAbsenceName, UnitLabel, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
@@ -96,6 +98,29 @@ class GoodsDescription(ApiRequest, frozen=True, kw_only=True, omit_defaults=True
     weight_tolerance_bp: WeightTolerance = None
 
 
+class UnmetMinimumSchema(ApiResponse, frozen=True, kw_only=True):
+    """A shipping method that is left out only because the goods are below its minimum order value."""
+
+    name: str
+    minimum: PriceSchema
+    missing: Annotated[PriceSchema, describe_field("Deposits, services and digital goods do not count toward it.")]
+    tax_included: Annotated[bool, describe_field("Whether both amounts include tax.")]
+
+    def describe(self, seller_name: str) -> Message:
+        """Return the sentence that tells a buyer the minimum and what is missing."""
+        values = {
+            "name": seller_name,
+            "method": self.name,
+            "minimum": format_money(self.minimum.minor, self.minimum.currency),
+            "missing": format_money(self.missing.minor, self.missing.currency),
+        }
+        if self.tax_included:
+            return Message("“{method}” has a minimum order of {minimum}. Add {missing} of goods from {name}.", **values)
+        return Message(
+            "“{method}” has a minimum order of {minimum} before tax. Add {missing} of goods from {name}.", **values
+        )
+
+
 class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     """One seller's part of a cart, which becomes a separate order."""
 
@@ -116,6 +141,7 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     ]
     offers_shipping: Annotated[bool, describe_field("Whether the seller offers shipping.")]
     needs_location: Annotated[bool, describe_field("Whether local delivery is left out for lack of a location.")]
+    unmet_minimums: Annotated[tuple[UnmetMinimumSchema, ...], describe_field("Nearest first.")] = ()
     collector: Annotated[MemberId | None, describe_field("With `consolidate`: the member that collects the goods.")]
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]

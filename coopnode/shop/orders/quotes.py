@@ -108,6 +108,14 @@ class QuoteDraft:
         return body
 
 
+@dataclass(frozen=True, slots=True)
+class UnmetMinimum:
+    """A shipping method that would take an order if its goods were worth `missing_minor` more."""
+
+    method: ShippingTerms
+    missing_minor: int
+
+
 def compute_quote(
     terms: SellerTerms,
     request: RequestBody,
@@ -244,14 +252,19 @@ def is_physical(line: QuoteLine) -> bool:
 
 
 def compute_shipping_fee(method: ShippingTerms, lines: list[QuoteLine]) -> int | None:
-    """Return a method's fee in minor units, or None if it does not take these goods.
+    """Return a method's fee in minor units, or None if it does not take these goods."""
+    return method.get_fee_minor(*_measure_goods(method, lines))
+
+
+def _measure_goods(method: ShippingTerms, lines: list[QuoteLine]) -> tuple[int, int]:
+    """Return the value in minor units and the weight in grams that count toward a method's thresholds.
 
     Its thresholds include tax if its rates do, however each of the goods is priced.
     """
     goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if is_physical(line)]
     total = compute_total(goods if method.minimum_minor or method.free_from_minor else ())
     weight_g = ceil(sum(_get_weight_g(line) * Fraction(quantity) for line, quantity in goods))
-    return method.get_fee_minor(total.total_minor if method.tax_included else total.net_minor, weight_g)
+    return (total.total_minor if method.tax_included else total.net_minor), weight_g
 
 
 def list_shipping_methods(
@@ -262,19 +275,13 @@ def list_shipping_methods(
         return []
     if not any(map(is_physical, lines)):
         return [NO_SHIPPING.copy()]
-    profile = terms.get_profile()
-    distance = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
-    published = terms.list_shipping_methods()
-    if any(method.minimum_minor or method.free_from_minor for method in published):
+    reaching = _list_reaching_methods(terms, request, currency)
+    if any(method.minimum_minor or method.free_from_minor for method in reaching):
         lines = [_apply_destination_rate(terms, request, line) for line in lines]
     methods = [
         _build_shipping_method(shipping_terms, fee_minor)
-        for shipping_terms in published
-        if shipping_terms.currency == currency
-        and (fee_minor := compute_shipping_fee(shipping_terms, lines)) is not None
-        and shipping_terms.can_ship_to(
-            distance, request.get("country", ""), profile.get("country", ""), request.get("postcode")
-        )
+        for shipping_terms in reaching
+        if (fee_minor := compute_shipping_fee(shipping_terms, lines)) is not None
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
     pickups = [build_pickup_method(terms)] if terms.offers_pickup else []
@@ -285,6 +292,34 @@ def list_shipping_methods(
             for place in terms.offered_places
         ]
     return methods[: MAX_SHIPPING_METHODS - len(pickups)] + pickups
+
+
+def list_unmet_minimums(terms: SellerTerms, request: RequestBody, quote: QuoteDraft) -> list[UnmetMinimum]:
+    """Return the methods that a result of `compute_quote` lacks only because of their minimum, nearest first."""
+    methods = [method for method in _list_reaching_methods(terms, request, quote.currency) if method.minimum_minor]
+    if not methods or not any(map(is_physical, quote.lines)):
+        return []
+    lines = [_apply_destination_rate(terms, request, terms.value_for_shipping(line)) for line in quote.lines]
+    unmet = []
+    for method in methods:
+        goods_minor, weight_g = _measure_goods(method, lines)
+        # Buying more does not help an order that is also too heavy.
+        if goods_minor < method.minimum_minor and method.get_fee_minor(method.minimum_minor, weight_g) is not None:
+            unmet.append(UnmetMinimum(method, method.minimum_minor - goods_minor))
+    return sorted(unmet, key=lambda minimum: minimum.missing_minor)
+
+
+def _list_reaching_methods(terms: SellerTerms, request: RequestBody, currency: str) -> list[ShippingTerms]:
+    """Return the seller's shipping methods in this currency that reach the request's destination."""
+    profile = terms.get_profile()
+    distance_m = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
+    seller_country = profile.get("country", "")
+    return [
+        method
+        for method in terms.list_shipping_methods()
+        if method.currency == currency
+        and method.can_ship_to(distance_m, request.get("country", ""), seller_country, request.get("postcode"))
+    ]
 
 
 def is_pickup_name(terms: SellerTerms, name: str) -> bool:
@@ -320,9 +355,14 @@ def build_pickup_method(terms: SellerTerms) -> QuotedShipping:
     return pickup | {"location": location} if location else pickup
 
 
+def get_method_name(shipping_terms: ShippingTerms) -> str:
+    """Return the name under which quotes offer a shipping method, whose record need not have one."""
+    return shipping_terms.name or "delivery"
+
+
 def _build_shipping_method(shipping_terms: ShippingTerms, fee_minor: int) -> QuotedShipping:
     method: QuotedShipping = {
-        "name": shipping_terms.name or "delivery",
+        "name": get_method_name(shipping_terms),
         "kind": ShippingKind.SHIP.value,
         "fee_minor": fee_minor,
     }

@@ -17,7 +17,13 @@ from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
+from coopnode.shop.shipping.rpc_schemas import (
+    ListDeliveryDays,
+    RemoveShippingMethod,
+    SetDeliveryDays,
+    SetPickup,
+    SetShippingMethod,
+)
 from coopnode.shop.taxes.rpc_schemas import SetTaxRate
 from tests.shop.cart.guest_shop import MILL
 from tests.shop.cart.guest_shop import shop as shop
@@ -263,6 +269,47 @@ async def test_discount_code_in_the_cart_and_after_it_is_used_up(shop: RunningNo
     assert "SPRING has been used up" in parse_page(await guests[1].post(PATH, forms[1]), 409).text
     assert f'id="discount_code-error">{MILL}: The code SPRING has been used up' in (await guests[1].get("/cart")).text
     assert await list_totals(shop) == [220]
+
+
+@pytest.mark.parametrize(
+    ("terms", "expected"),
+    [
+        ({}, "“Bike” has a minimum order of €15.00. Add €5.00 of goods from The Mill."),
+        ({"tax_included": False}, "“Bike” has a minimum order of €15.00 before tax. Add €7.00 of goods"),
+        ({"minimum_minor": 1_001}, "Add €0.01 of goods"),
+        ({"max_weight_g": 500}, "It may be too heavy or outside the delivery area."),
+        ({"countries": ["CH"], "postcodes": ["9999"]}, "It may be too heavy or outside the delivery area."),
+    ],
+)
+async def test_unmet_minimum_is_stated_if_buying_more_helps(
+    shop: RunningNode, terms: dict[str, object], expected: str
+) -> None:
+    juice = {"title": "Juice", "price_minor": 500, "currency": "EUR", "tax_bp": 2_500}
+    await shop.perform(rpc(AddListing), sku="juice", listing=juice | {"deposit_minor": 300, "weight_g": 1_000})
+    await shop.perform(rpc(SetShippingMethod), **PARCEL)
+    await shop.perform(rpc(SetPickup), is_off=True)
+    guest, form = await open_checkout(shop, ("juice", 2))
+    await shop.perform(rpc(SetShippingMethod), **PARCEL | {"name": "Bike", "minimum_minor": 1_500} | terms)
+    await shop.perform(rpc(RemoveShippingMethod), name="Parcel")
+    text = (await expect_review(guest, form)).text
+    assert expected in text
+    assert ("minimum order" in text) != ("cannot ship" in text)
+    if "postcodes" not in terms:
+        assert expected in (await guest.page("/cart")).text
+
+
+async def test_unmet_minimum_is_stated_beside_other_methods(shop: RunningNode) -> None:
+    bike = {"name": "Bike", "fee_minor": 100, "currency": "EUR"}
+    await shop.perform(rpc(SetShippingMethod), **PARCEL)
+    await shop.perform(rpc(SetShippingMethod), **bike, minimum_minor=320)
+    guest, form = await open_checkout(shop, ("w1", 2))
+    assert "minimum order" not in (await guest.page("/cart")).text
+    await shop.perform(rpc(SetShippingMethod), **bike, minimum_minor=500)
+    expected = "“Bike” has a minimum order of €5.00. Add €1.80 of goods from The Mill."
+    assert expected in (await guest.page("/cart")).text
+    text = (await expect_review(guest, form)).text
+    assert expected in text
+    assert "no longer offers" not in text
 
 
 async def test_shop_without_pickup_says_where_it_does_not_deliver(shop: RunningNode) -> None:

@@ -211,7 +211,7 @@ def list_changes(
         if order.collector != before.collector or (
             not (order.collector or order.stops) and order.shipping_method != chosen
         ):
-            changes.append(_describe_missing_method(review, order.member, partner.name))
+            changes.append(_describe_missing_method(review, order.member, partner.name, chosen))
         if compare_totals and (change := _describe_new_terms(review, form, before, order)):
             changes.append(change)
         if form.get(f"legal_{order.member}", "") != partner.legal_version:
@@ -313,15 +313,18 @@ def _describe_new_terms(
     )
 
 
-def _describe_missing_method(review: CheckoutReview, member: str, name: str) -> Message:
-    if any(
-        part.offers_shipping and not part.collector and all(method.kind == "pickup" for method in part.shipping_methods)
-        for part in review.seller_carts
-        if part.member == member
-    ):
-        return Message(
-            "{name} cannot ship this order. It may be below the minimum order or outside the delivery area.", name=name
-        )
+def _describe_missing_method(review: CheckoutReview, member: str, name: str, chosen: str = "") -> Message:
+    parts = [part for part in review.seller_carts if part.member == member and not part.collector]
+    for unmet in (unmet for part in parts for unmet in part.unmet_minimums):
+        if unmet.name == chosen:
+            return unmet.describe(name)
+    for part in parts:
+        if part.offers_shipping and all(method.kind == "pickup" for method in part.shipping_methods):
+            if part.unmet_minimums:
+                return part.unmet_minimums[0].describe(name)
+            return Message(
+                "{name} cannot ship this order. It may be too heavy or outside the delivery area.", name=name
+            )
     return Message("{name} no longer offers your delivery method for this order.", name=name)
 
 
