@@ -70,6 +70,10 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 HANDLERS = {
     BILL: MessageHandler(
-        lambda message, _: check_message(message), _handle_thread, lambda _: None, lambda _: False, _admit
+        validate=lambda message, _: check_message(message),
+        handle_thread=_handle_thread,
+        process_pending=lambda _: None,
+        should_resend=lambda _: False,
+        admit=_admit,
     )
 }

@@ -93,7 +93,7 @@ def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, v
     if (
         room.get_active_participant(party) is None
         or party == viewer
-        or (viewer[-1] != MEMBER_SEAT and viewer != room.participants[party].side)
+        or (messages.is_guest_party(viewer) and viewer != room.participants[party].side)
     ):
         return ""
     return load_guest_token(tx, context, room.room_id, seat)
@@ -130,6 +130,6 @@ def find_party(room: GoalRoom, lead: bytes, user: str) -> bytes:
 def list_invitable(tx: Transaction, room: GoalRoom, lead: bytes) -> list[str]:
     """Return the users whom a participant can bring in. Guests have none."""
     names = {other.name.casefold() for other in room.participants.values() if other.is_active}
-    users = tx.table(UserTable).list_all() if room.is_signer(lead) and not lead[-1] else []
+    users = tx.table(UserTable).list_all() if room.is_signer(lead) and not messages.is_guest_party(lead) else []
     allowed = (user for user in users if Permission.PURCHASING_WRITE in ROLE_PERMISSIONS[Role(user.role)])
     return [user.username for user in allowed if not user.is_disabled and user.username.casefold() not in names]

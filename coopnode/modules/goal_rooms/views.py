@@ -45,7 +45,7 @@ from coopnode.protocol.goal_rooms.models import (
     RoomParticipant,
     is_visitor_party,
 )
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 
 MAX_CHAT_MESSAGES = 500
 """Only the latest messages are shown."""
@@ -373,7 +373,8 @@ class _RoomSerializer:
                     number = order.number
                     status = order.status
                     is_awaiting_payment = offers.needs_prepayment(offer, order)
-                    path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
+                    is_guest = is_guest_party(self._viewer)
+                    path = f"/order/{token}" if is_guest else f"/admin/orders/{order.thread_id.hex()}"
             total = offers.estimate_total(self._tx, self._context, self._room, item, offer)
             currency = offer.currency
             fee_minor = total.total_minor - sum(line.due_minor for line in total.lines)

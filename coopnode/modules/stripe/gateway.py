@@ -171,7 +171,7 @@ def _parse_refund(refund: stripe.Refund) -> StripeRefund:
         currency,
         (fields.get("metadata") or {}).get(REFUND_KEY, ""),
         has_succeeded=refund.status == "succeeded",
-        failure=fields.get("failure_reason") or str(refund.status) if has_failed else "",
+        failure=(fields.get("failure_reason") or str(refund.status)) if has_failed else "",
     )
 
 
