@@ -294,6 +294,7 @@ async def test_unmet_minimum_is_stated_if_buying_more_helps(
     text = (await expect_review(guest, form)).text
     assert expected in text
     assert ("minimum order" in text) != ("cannot ship" in text)
+    assert ("minimum order" in text) == ("Otherwise, these items will not be ordered." in text)
     if "postcodes" not in terms:
         assert expected in (await guest.page("/cart")).text
 
@@ -310,6 +311,7 @@ async def test_unmet_minimum_is_stated_beside_other_methods(shop: RunningNode) -
     text = (await expect_review(guest, form)).text
     assert expected in text
     assert "no longer offers" not in text
+    assert "will not be ordered" not in text
 
 
 async def test_shop_without_pickup_says_where_it_does_not_deliver(shop: RunningNode) -> None:
