@@ -143,6 +143,9 @@ class McpServer:
                 return _report_failure(call_id, "capabilities_incompatible", f"Your profile lacks {capability}.")
             return await fair_queue.run_as_search(request, run)
         except msgspec.ValidationError as error:
+            # MCP wants a result, which the model sees and can correct. UCP platforms expect a protocol error.
+            if isinstance(values, dict) and "meta" not in values:
+                return _report_failure(call_id, "bad_input", f"Invalid arguments: {error}", "recoverable")
             return _reject(call_id, INVALID_PARAMS, f"Invalid params: {error}")
         except profiles.DiscoveryError as error:
             data = {"code": str(error), "continue_url": get_site_url(self._node)}
@@ -203,7 +206,7 @@ def _respond_with_content(call_id: object, value: Json, *, is_error: bool = Fals
     return _respond(call_id, result={"content": content, "structuredContent": msgspec.Raw(data), "isError": is_error})
 
 
-def _report_failure(call_id: object, code: str, text: str) -> web.Response:
-    message = {"type": "error", "code": code, "content": text, "severity": "unrecoverable"}
+def _report_failure(call_id: object, code: str, text: str, severity: str = "unrecoverable") -> web.Response:
+    message = {"type": "error", "code": code, "content": text, "severity": severity}
     value = {"ucp": {"version": profiles.UCP_VERSION, "status": "error"}, "messages": [message]}
     return _respond_with_content(call_id, value, is_error=True)

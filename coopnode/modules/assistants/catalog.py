@@ -18,7 +18,7 @@ from coopnode.node.catalog.listing_views import ListingView, require_price, to_p
 from coopnode.node.catalog.models import OfferHit, SearchQuery
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
-from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
+from coopnode.node.catalog.unit_prices import get_compared_offer_price, get_measure_unit, get_quantity_step
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.totals import compute_line_amount, is_tax_included
 from coopnode.shop.orders.quotes import build_lines
@@ -211,7 +211,10 @@ def _passes(reader: CatalogReader, listing: ListingView, request: CatalogRequest
         return False
     if limits.min is None and limits.max is None:
         return True
-    amount = _compute_lot_price(listing)
+    # The search index compares prices with tax. Any other amount here would drop the products that it finds.
+    lot_price = price.copy()
+    lot_price["minor"] = _compute_lot_price(listing)
+    amount = get_compared_offer_price({**listing, "price": lot_price})
     is_in_range = (limits.min or 0) <= amount and (limits.max is None or amount <= limits.max)
     return is_in_range and request.context.currency in ("", price["currency"])
 

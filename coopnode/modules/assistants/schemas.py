@@ -32,7 +32,7 @@ class ToolArguments(Struct, frozen=True, kw_only=True):
 
 
 class PriceFilter(Struct, frozen=True):
-    """In `context.currency`. A search compares `min` with the price of one unit, even if a variant has 100."""
+    """In `context.currency`, with tax. A search compares `min` with the price of one unit, even in a pack of 100."""
 
     min: MinorUnits | None = None
     max: MinorUnits | None = None

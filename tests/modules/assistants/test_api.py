@@ -36,6 +36,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
             [
                 priced("pen", "Blue pen", 200, gtin=GTIN, images=[bytes(32)]),
                 priced("M8/ä:,", "Washer", 380, base_quantity=100, tax_bp=1_900, tax_included=False),
+                priced("nut", "Wing nut", 333, tax_bp=1_900, tax_included=False),
                 priced("nail", "Nail", 500, base_quantity=100, price_tiers=[[50, 450]]),
                 priced("juice", "Apple juice 1 l", 250, deposit_minor=15),
                 priced("gouda", "Gouda", 1_890, unit="KGM"),
@@ -76,7 +77,7 @@ async def test_ucp_sdk_accepts_every_response(shop: RunningNode) -> None:
     everything = await call(shop, "search_catalog")
     ids = [product["id"] for product in everything["products"]]
     search = "shopping.catalog_search:SearchResponse"
-    assert len(ids) == 7
+    assert len(ids) == 8
     await interop.validate_ucp(
         ("profile:BusinessSchema", local_profile),
         ("profile:BusinessSchema", profile),
@@ -100,6 +101,24 @@ async def test_search_follows_the_api_and_omits_listings_without_a_price(shop: R
     assert {row["id"] for row in first["products"] + second["products"]} == set(expected)
     cheap = await call(shop, "search_catalog", filters={"price": {"max": 160}}, context={"currency": "EUR"})
     assert [row["variants"][0]["sku"] for row in cheap["products"]] == ["P1"]
+
+
+async def test_price_filter_includes_tax_in_every_tool(shop: RunningNode) -> None:
+    variant_id = (await find_variant(shop, "wing nut"))["id"]
+    for limits, count in (({"min": 396, "max": 396}, 1), ({"min": 350}, 1), ({"max": 350}, 0), ({"min": 397}, 0)):
+        found = await call(shop, "search_catalog", query="wing nut", filters={"price": limits})
+        looked_up = await call(shop, "lookup_catalog", ids=[variant_id], filters={"price": limits})
+        assert len(found["products"]) == len(looked_up["products"]) == count, limits
+
+
+async def test_model_is_told_about_invalid_arguments(shop: RunningNode) -> None:
+    arguments = {"catalog": {"context": {"currency": "eur"}}}
+    result = (await send(shop, "tools/call", name="search_catalog", arguments=arguments))["result"]
+    assert result["isError"]
+    assert "context.currency" in result["content"][0]["text"]
+    meta = {"ucp-agent": {"profile": "https://platform.example/profile"}}
+    response = await send(shop, "tools/call", name="search_catalog", arguments={**arguments, "meta": meta})
+    assert response["error"]["code"] == -32602
 
 
 async def test_product_has_every_seller_and_its_options(shop: RunningNode) -> None:
