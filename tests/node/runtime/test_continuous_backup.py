@@ -15,6 +15,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 import urllib3
+from aiohttp import web
 from minio import Minio
 
 from coopnode.common.environment import Environment
@@ -383,6 +384,18 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
     await wait_until(lambda: bert.require_coop().identities[anna_id].current.era == 1)
     await shop.save(b"recovered")
     assert [copy.problem for copy in shop.get_report().copies] == ["", ""]
+
+
+async def test_member_without_the_backup_extension_is_not_blamed(
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    build_listing = Mock(side_effect=web.HTTPNotFound)
+    monkeypatch.setattr(holder, "build_listing", build_listing)
+    await shop.save(b"first")
+    call_count = build_listing.call_count
+    await shop.save(b"second")
+    assert build_listing.call_count == call_count > 0
+    assert [finding.code for finding in shop.get_report().findings] == ["no_copy"]
 
 
 async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpNode) -> None:

@@ -102,6 +102,9 @@ class BackupReplica:
         else:
             self.failing_since_ms = None
             problem = ""
+        if not self.is_eligible:  # It never offered to keep the backup, so there is nothing to retry or report.
+            self.failing_since_ms = None
+            problem = ""
         if self.is_chosen:
             self.copy = replace(self.copy, problem=problem)
 

@@ -66,6 +66,10 @@ class StoreRefusedError(StoreError):
     """A store has no room or has returned wrong data, so that waiting for it is pointless."""
 
 
+class StoreNotFoundError(StoreError):
+    """A holder has answered with status 404."""
+
+
 class KeyRefusedError(StoreError):
     """A holder does not accept our proof of who we are."""
 
@@ -261,7 +265,11 @@ class MemberStore:
 
     async def fetch_listing(self, before_ms: int = 0) -> HolderListing:
         """Return what the member holds, and the addresses of the others who may. Raises StoreError."""
-        body = await self._request(f"?before={before_ms}", max_bytes=MAX_LISTING_BYTES)
+        try:
+            body = await self._request(f"?before={before_ms}", max_bytes=MAX_LISTING_BYTES)
+        except StoreNotFoundError as error:  # A seller node does not know this request.
+            self.takes_backups = False
+            raise StoreRefusedError("it does not keep backups") from error
         try:
             listing = msgspec.msgpack.decode(body, type=HolderListing)
         except (ValueError, RecursionError) as error:
@@ -322,7 +330,7 @@ def _check_status(status: int) -> None:
     if status == 403:
         raise KeyRefusedError("it does not accept this key, or has yet to upgrade from 0.3")
     if status == 404:
-        raise StoreError("it lacks a backup that it has listed")
+        raise StoreNotFoundError("it lacks a backup that it has listed")
     if status != 200:
         raise StoreError(f"it answered with status {status}")
 
