@@ -196,6 +196,17 @@ def _validate_procedure(statement: SignedStatement, validation: ValidationContex
     return statement.kind.encode()
 
 
+def _validate_seat_or_version(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Treat a repeat as known: a seller node cannot see that its statement has taken effect (core.md §9.4.2)."""
+    state = validation.state
+    recorded = (state.seats if statement.kind == statements.SEAT else state.versions).get(statement.member_id)
+    if recorded is not None and statement.order <= (recorded.epoch, recorded.revision):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
+    if statement.fields.get("rules") == state.get_supported_version(statement.member_id):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this version")
+    return _validate_procedure(statement, validation)
+
+
 def list_withdrawals(tx: Transaction) -> set[tuple[bytes, bytes]]:
     """Return (proposal ID, author ID) for each withdrawal that no block records.
 
@@ -363,4 +374,6 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.RETURN: _validate_status_change,
     statements.ATTESTATION: _validate_attestation,
     **dict.fromkeys(procedure.STATEMENT_HANDLERS, _validate_procedure),
+    statements.SEAT: _validate_seat_or_version,
+    statements.VERSION: _validate_seat_or_version,
 }

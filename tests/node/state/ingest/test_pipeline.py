@@ -549,3 +549,18 @@ def test_conflicting_rotations_freeze_the_identity(net: InMemoryCoop, pair: tupl
     assert ingest_one(bert, HEAD, late) == (IngestStatus.DEFERRED, RejectionReason.IDENTITY_FROZEN)
     assert bert.context.ingest.deferred_count == 2, "the later head must not replace the other"
     assert ingest_one(bert, HEAD, make_head(anna, 1)) == (IngestStatus.ACCEPTED, None)
+
+
+def test_repeated_seat_and_version_are_not_counted_as_rejections(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert")
+    anna = net["anna"]
+    bert = net["bert"]
+    seat = sign_statement(bert, statements.SEAT, revision=START_US, declined=True, standby=False)
+    version = sign_statement(bert, statements.VERSION, revision=START_US, rules=2)
+    net.submit_items("anna", None, STATEMENT, seat)
+    net.deliver_all()
+    net.sync_blocks()
+    assert bert.member_id in anna.context.require_state().seats
+    for data in (seat, version):
+        assert ingest_one(anna, STATEMENT, data) == (IngestStatus.KNOWN, RejectionReason.SUPERSEDED)
+    assert not anna.get_rejections()
