@@ -70,6 +70,7 @@ def _run_checks(
     report = run_checks(data_dir, env, key_passphrase, timeout_s)
     findings = list(report.results)
     is_disconnected = report.has_other_members
+    is_connected = False
     peer_access = None
     if client is None:
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
@@ -84,6 +85,7 @@ def _run_checks(
         else:
             assert status.runtime is not None
             is_disconnected = status.connectivity.members.state == "connecting"
+            is_connected = status.connectivity.members.state == "connected"
             peer_access = status.connectivity.peer_access
             findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
             for alert in status.alerts:
@@ -107,6 +109,7 @@ def _run_checks(
         is_running=client is not None,
         is_confirmed=is_confirmed,
         is_reported=peer_access is not None and peer_access.is_public_url_broken,
+        is_connected=is_connected,
     )
     return report, findings, is_disconnected
 

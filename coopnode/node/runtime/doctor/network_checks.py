@@ -58,11 +58,13 @@ def check_network(
     is_running: bool,
     is_confirmed: bool = False,
     is_reported: bool = False,
+    is_connected: bool = False,
 ) -> Iterator[CheckResult]:
     """Probe our public URL (if the node is running) and a few peers.
 
     `is_confirmed` means that other members have reached this node directly. `is_reported` means that the connectivity
-    report already has an error for the public URL, so a failed probe only adds detail.
+    report already has an error for the public URL, so a failed probe only adds detail. `is_connected` means that
+    a member is connected, who may run a seller node and so answer no probe.
     """
     if not config.public_url:
         yield ok_result("address", "No `public_url` is set, so there is none to check.")
@@ -76,7 +78,7 @@ def check_network(
         with suppress(OSError, HTTPException, ValueError):
             if (peer_ms := probe_node(url).now_ms) is not None:
                 offsets_ms.append(env.now_ms() - peer_ms)
-    if tried and not offsets_ms:
+    if tried and not offsets_ms and not is_connected:
         message = "None of the peers that were tried could be reached."
         yield note_result("peers", message, "If this persists, check this machine's internet connection.")
     elif offsets_ms and abs(median(offsets_ms)) > MAX_CLOCK_SKEW_MS:

@@ -117,3 +117,11 @@ def test_clock_skew_is_reported(monkeypatch: pytest.MonkeyPatch, clock: FakeCloc
 def test_unreachable_peers_are_noted(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> None:
     findings = run_checks(monkeypatch, clock, {"http://bert": TimeoutError()}, NodeConfig(name="Mill"))
     assert findings[1][:2] == ("peers", CheckStatus.NOTE)
+
+
+def test_connected_seller_node_need_not_answer_probes(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> None:
+    monkeypatch.setattr(network_checks, "probe_node", Mock(side_effect=ValueError))
+    env = make_environment(clock, "doctor")
+    config = NodeConfig(name="Mill")
+    findings = check_network(config, MEMBER_ID, ["http://bert"], env, is_running=True, is_connected=True)
+    assert [finding.status for finding in findings] == [CheckStatus.OK]
