@@ -50,7 +50,10 @@ class SocketRpcClient:
         arguments = msgspec.to_builtins(request, builtin_types=(bytes,))
         timeout_s = None if request.is_long_running else _RESPONSE_TIMEOUT_S
         response = self.send(get_operation_name(type(request)), arguments, timeout_s)
-        result: ResultT = msgspec.convert(response, get_result_type(type(request)))
+        try:
+            result: ResultT = msgspec.convert(response, get_result_type(type(request)))
+        except msgspec.ValidationError as error:
+            raise NodeError("The node still runs another version of coopnode. Run `coopnode restart`.") from error
         return result
 
     def send(self, name: str, arguments: Json, timeout_s: float | None = _RESPONSE_TIMEOUT_S) -> Json:

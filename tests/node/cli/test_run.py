@@ -15,6 +15,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from tests.support.cli_runner import NodeCli, wait_for_exit, wait_until
 
@@ -116,7 +117,7 @@ def test_control_socket_is_owner_only(member: NodeCli) -> None:
         assert member.home.stat().st_mode & 0o077 == 0
 
 
-def test_invalid_rpc_calls_are_reported(member: NodeCli) -> None:
+def test_invalid_rpc_calls_are_reported(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     with member.run_node():
         client = SocketRpcClient.find(DataDirectory(member.home))
         assert client is not None
@@ -126,6 +127,9 @@ def test_invalid_rpc_calls_are_reported(member: NodeCli) -> None:
             client.send("stock.list", {"sideways": True})
     with pytest.raises(NodeError, match="stopped before responding"):
         client.send("status", {})
+    monkeypatch.setattr(client, "send", lambda *_: {"field_of_another_version": 1})
+    with pytest.raises(NodeError, match="another version of coopnode"):
+        client.execute(GetStatus())
 
 
 def test_invitation_is_enough_to_connect_two_nodes(tmp_path: Path) -> None:
