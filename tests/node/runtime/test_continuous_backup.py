@@ -118,7 +118,7 @@ async def test_failed_restores_overwrite_nothing(shop: BackedUpNode, monkeypatch
     await shop.save(b"first")
     await shop.restore()
     await shop.save(b"second")
-    with pytest.raises(NodeError, match="belongs to no member"):
+    with pytest.raises(NodeError, match=r"belongs to no member.*try another member's address"):
         await shop.restore(sheet=keystore.format_recovery_key(bytes(32)))
     monkeypatch.setattr("coopnode.node.runtime.backups.search.WAIT_S", 0)
     with pytest.raises(NodeError, match="No member's node answered"):

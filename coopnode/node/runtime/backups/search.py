@@ -413,7 +413,8 @@ def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberI
     raise InvalidInputError(
         Message(
             "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. One that "
-            "replaces a lost sheet works once the members' vote has ended. Nothing was changed.",
+            "replaces a lost sheet works once the members' vote has ended, and only through a member who has "
+            "upgraded: try another member's address. Nothing was changed.",
             coop=coop.state.name,
         )
     ).for_field("recovery_key")
