@@ -167,9 +167,20 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
 ) -> None:
     nodes = await cluster.create_coop("anna", "bert", "cora", "dora")
     await wait_for_convergence(*nodes)
-    anna, ours = next(
-        (node, connection) for node in nodes for connection in node.get_open_connections() if connection.url is not None
-    )
+
+    def list_replaceable() -> list[tuple[LiveNode, PeerConnection]]:
+        """Leave out visits, which are outbound too but never replaced."""
+        return [
+            (node, connection)
+            for node in nodes
+            for connection in node.node.gossiper.get_connections().values()
+            if connection.is_overlay_outbound
+            and not connection.is_visit
+            and connection in node.node.gossiper.broadcaster
+        ]
+
+    await wait_until(list_replaceable, "for an outbound connection")
+    anna, ours = list_replaceable()[0]
     other = next(node for node in nodes if node.context.member_id == ours.peer)
     if mute:
         for connection in other.get_open_connections():
@@ -205,7 +216,7 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
         if connection is not ours:  # Only one is dropped at a time, and another may have had nothing to relay.
             broadcaster.reset_stats(connection)
     anti_entropy.rotate_unproductive_peer()
-    assert ours.is_open is not mute
+    assert ours.is_open is not mute, broadcaster.get_stats(ours)
     if not mute:
         assert count_relayed() == 0, "a new evaluation period starts"
 
