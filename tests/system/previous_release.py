@@ -54,6 +54,7 @@ def run_upgrade_from_previous_release(base: Path, seed: int) -> None:
         _move_to_new_machine(coop, from_holders)
         _finish_poll(coop, poll, late_voters=[from_file, from_holders])
         _activate_rules(coop, last)
+        _replace_sheet_and_key(coop, last)
         _upgrade(coop, last)
         coop.left_behind = None
 
@@ -185,3 +186,24 @@ def _activate_rules(coop: Coop, holdout: Machine) -> None:
     _trade(coop)
     coop.clock.jump(31 * DAY_MS)
     _trade(coop)
+
+
+def _replace_sheet_and_key(coop: Coop, holdout: Machine) -> None:
+    """The holdout cannot learn one member's new key, but must go on trading with the others."""
+    member = next(member for member in coop.list_running() if member is not holdout and not member.is_reachable)
+    coop.log(f"{member} replaces a lost sheet, and then the signing key")
+    member.recovery_key = member.cli("recover", "--lost-sheet")["recovery_key"]
+    coop.clock.wait_for(lambda: "sheet_pending" in member.list_alerts(), f"{member} to ask for the sheet")
+    for _week in range(6):  # After one long jump, the poll would be extended.
+        coop.clock.sleep(BACKUP_DELAY_S)
+        coop.clock.jump(7 * DAY_MS)
+    coop.clock.wait_for(lambda: "sheet_pending" not in member.list_alerts(), f"{member}'s sheet to take effect")
+    member.cli("key", "rotate")
+    trade.sell_at_counter(coop, member)
+    others = [other for other in coop.list_running() if other is not member]
+    for site in others:
+        if site.is_reachable:
+            for seller in others:
+                trade.sell(coop, seller, site)
+    for other in others:
+        assert f"Banning {other.member_id}" not in holdout.log.read_text()

@@ -79,6 +79,7 @@ class PeerConnection:
         pace: Callable[[PeerConnection], Awaitable[None]],
         origin: ConnectionOrigin | None = None,
         on_authenticated: Callable[[PeerConnection], None] | None = None,
+        adapt: Callable[[bytes, WireMessage], WireMessage] | None = None,
     ) -> None:
         self.session = session
         self.url = url
@@ -138,6 +139,8 @@ class PeerConnection:
         self._on_event = on_event
         self._next_message = next_message
         self._pace = pace
+        self._adapt = adapt
+        """Takes the peer's ID and an outgoing message, and returns what to send."""
         self._wake = asyncio.Event()
         self._deadline_changed = asyncio.Event()
         self._deadline_ms = 0
@@ -190,9 +193,12 @@ class PeerConnection:
     def send(self, message: WireMessage) -> None:
         """Queue a message; do nothing if the connection is not open."""
         if self.is_open:
-            self.session.send(message)
+            self._queue(message)
             self._update_backpressure()
             self.wake()
+
+    def _queue(self, message: WireMessage) -> None:
+        self.session.send(self._adapt(self.peer, message) if self._adapt and self.peer else message)
 
     @property
     def unsent_bytes(self) -> int:
@@ -321,7 +327,7 @@ class PeerConnection:
                     return
                 broadcast_message = self._next_message(self) if self.is_open else None
                 if broadcast_message is not None:
-                    self.session.send(broadcast_message)
+                    self._queue(broadcast_message)
                     self._wake.set()
                 await self._wake.wait()
         except (ConnectionError, aiohttp.ClientError, TimeoutError) as error:

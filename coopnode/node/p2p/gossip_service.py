@@ -22,6 +22,7 @@ from coopnode.node.p2p.connection import NoResponseError, PeerConnection, PeerEv
 from coopnode.node.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.node.p2p.host import IncomingItem, PeerHost, PushedDeltas
 from coopnode.node.p2p.ingest_queue import has_only_remote_heads
+from coopnode.node.p2p.outdated_peers import withhold_unverifiable
 from coopnode.node.p2p.peer_bans import PeerBanList
 from coopnode.node.p2p.quota_throttle import QuotaThrottle
 from coopnode.node.p2p.reachability.dial_back import DialBackService
@@ -111,6 +112,9 @@ class GossipService:
         def get_recorded_id(member_id: bytes) -> bytes | None:
             return get_recorded_identity_id(self._context.require_state(), member_id)
 
+        def adapt(peer: bytes, message: messages.WireMessage) -> messages.WireMessage:
+            return withhold_unverifiable(self._context.require_coop(), self._context.member_id, peer, message)
+
         local_peer = session.LocalPeer(
             coop.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
         )
@@ -125,6 +129,7 @@ class GossipService:
             pace=self._throttle.pace_connection,
             origin=origin,
             on_authenticated=on_authenticated,
+            adapt=adapt,
         )
         connection.own_key = keys.identity.current.key
         self.connections.add(connection)

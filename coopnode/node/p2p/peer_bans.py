@@ -24,7 +24,7 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import statements, versions
 from coopnode.protocol.limits import MAX_ITEMS
 from coopnode.protocol.p2p import misbehavior
 from coopnode.protocol.p2p.items import ItemKind
@@ -115,6 +115,8 @@ class PeerBanList:
         classify = partial(_classify_bad_signature, context=self._host.context, kind=kind, data=data)
         try:
             verdict = await self._host.read(classify, identities_fetched=False)
+            if verdict is PeerVerdict.SUSPECT and versions.is_left_behind(self._host.context.require_state()):
+                return  # A vote that this node cannot follow may have replaced the key.
             if verdict is PeerVerdict.SUSPECT and await self._fetch_identities(connection):
                 [result] = await self._host.ingest_items([(kind, data)], None)
                 if result.status is IngestStatus.REJECTED:

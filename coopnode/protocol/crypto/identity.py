@@ -102,6 +102,15 @@ class MemberIdentity:
             raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, f"the identity begins at epoch {self.log[0].epoch}")
         return self.log[index].key
 
+    def needs_vote_for_epoch(self, epoch: int) -> bool:
+        """Return whether a node must know of a members' vote to arrive at the signing key for `epoch`."""
+        for previous, statement in pairwise(self.log):
+            try:
+                get_signer_priority(statement, previous)
+            except ProtocolError:
+                return epoch >= statement.epoch and self.get_key_for_epoch(epoch) != previous.key
+        return False
+
     def with_any_branch(self) -> MemberIdentity:
         """Return a copy of this identity that also accepts keys from abandoned forks of the member's key history.
 

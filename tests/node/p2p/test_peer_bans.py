@@ -26,7 +26,7 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import statements, versions
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p import misbehavior
 from coopnode.protocol.p2p.items import ItemKind
@@ -311,6 +311,20 @@ async def test_head_with_unknown_key_triggers_identity_request(
         else:
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
             assert peer.close_reason == "forged"
+
+
+async def test_node_left_behind_bans_nobody_for_a_key_that_it_lacks(
+    node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, context = node_and_peer
+    head = sign_head_with(rotate_keys(context), context, 1)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        monkeypatch.setattr(versions, "SUPPORTED_VERSION", 0)
+        await peer.send(PushMessage([head], [], []))
+        await wait_until(lambda: "bad_signature" in anna.get_rejections(), "for the rejection")
+        await assert_connection_alive(peer)
+        await wait_until(lambda: not anna.node.peer_bans._tasks, "for the verdict")
+    assert not anna.node.peer_bans.get_active_bans()
 
 
 async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> None:

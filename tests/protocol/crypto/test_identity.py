@@ -195,6 +195,13 @@ def test_priority_rejects_invalid_successor_with_reason(notation: str, reason: R
         identity.get_signer_priority(by_name["A2"], by_name["A1"])
 
 
+def test_key_needs_a_vote_from_the_adopted_statement_on() -> None:
+    scenario = IdentityScenario("A1 -> A2(r0) -> A3(stranger) -> A4(r0)")
+    epochs = [statement.epoch for statement in scenario.statements.values()]
+    assert [scenario.resolve("A3").needs_vote_for_epoch(epoch) for epoch in epochs] == [False, False, True, True]
+    assert not any(map(scenario.resolve().needs_vote_for_epoch, epochs))
+
+
 def test_priority_ranks_recovery_key_before_rotation_keys() -> None:
     by_name = IdentityScenario("A1 -> A2(paper), A1 -> A3(r0), A1 -> A4(r1), A1 -> A5(r2)").statements
     assert [identity.get_signer_priority(by_name[name], by_name["A1"]) for name in ("A2", "A3", "A4", "A5")] == [

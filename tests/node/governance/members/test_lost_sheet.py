@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 from typing import Any
 
@@ -20,18 +21,21 @@ from coopnode.node.governance.members.rpc_schemas import (
 )
 from coopnode.node.governance.procedure.rpc_schemas import GiveProxy
 from coopnode.node.governance.rpc_schemas import CreateProposal, RekeyEffect, SecondProposal
+from coopnode.node.p2p.outdated_peers import withhold_unverifiable
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state import keystore, suspect_threads
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.node.state.context import open_context
 from coopnode.node.state.publisher import NUMBER_SERIES_KEY, PublisherPhase
 from coopnode.node.state.vault import derive_secret
+from coopnode.protocol.catalog.head import decode_head
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import DeltaResponse, PushMessage, TrieResponse
 from tests.support.key_recovery import start_recovery
-from tests.support.members import InMemoryCoop, MemberNode, make_environment
+from tests.support.members import InMemoryCoop, MemberNode, make_environment, sign_contact
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, get_coop_state, sync_all
 
@@ -429,6 +433,34 @@ def test_new_sheet_comes_with_a_new_rotation_key(net: InMemoryCoop, monkeypatch:
     with pytest.raises(NodeError, match="no longer valid"):
         keystore.rotate_keys(replace(keys, rotation_seed=revealed), 9, os.urandom)
     assert keystore.rotate_keys(keys, 9, os.urandom).identity.current.epoch == 9
+
+
+def test_node_left_behind_gets_only_what_it_can_verify(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    found_coop(net, monkeypatch, 3)
+    anna, bert, cora = (net[name].member_id for name in NAMES[:3])
+
+    def count_relayed(sender: bytes, *, is_outdated: bool = True) -> tuple[int, int]:
+        """Return how many of anna's head and contact statement go to cora."""
+        context = net["bert"].context
+        coop = context.require_coop()
+        if is_outdated:
+            coop = replace(coop, state=dataclasses.replace(coop.state, versions={}))
+        head, *_ = context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD, anna))
+        contact = sign_contact(net["anna"], "Anna", epoch=decode_head(head.data).version.epoch)
+        push = withhold_unverifiable(coop, sender, cora, PushMessage([head.data], [contact], []))
+        assert isinstance(push, PushMessage)
+        for response in (DeltaResponse(1, head.data, []), TrieResponse(1, head.data, b"", [])):
+            assert (withhold_unverifiable(coop, sender, cora, response) == response) is bool(push.heads)
+        return len(push.heads), len(push.statements)
+
+    ask_for_sheet(net)
+    wait_days(net, 33)
+    assert_shop_goes_on(net)
+    assert count_relayed(bert) == (1, 1), "the signing key has not changed"
+    net.run_operation("anna", rpc(RotateKey))
+    assert_shop_goes_on(net)
+    assert count_relayed(bert) == (0, 0)
+    assert count_relayed(anna) == count_relayed(bert, is_outdated=False) == (1, 1)
 
 
 @pytest.mark.parametrize("change", ["recovery", "rotation"])
