@@ -1180,8 +1180,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/modules/trade_accounts/moves.py",
         (
-            "if key == account.transfer_key:",
-            "if True:",
+            "if is_current and key == account.transfer_key:",
+            "if is_current:",
             "modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
         ),
         (
