@@ -67,7 +67,7 @@ async def buy_loaf(buyer: Person, site: str) -> None:
     await check_page(buyer.page, "first-day-results")
     await buyer.open(f"{site}/cart/checkout")
     await buyer.fill({"Postal code": "10117", "Name": "Gil Guest", "Email": "gil@example.org"})
-    await expect(buyer.page.get_by_text("cannot ship this order").first).to_be_visible()
+    await expect(buyer.page.get_by_text("cannot ship this order").filter(visible=True)).to_have_count(2)
     await buyer.fill({"Postal code": "79100", "City": "Freiburg", "Street": "Elm Street 3", "Bike": True})
     await expect(buyer.page.locator(".sum").first).to_contain_text("6.28")
     await buyer.click("Return to cart")
