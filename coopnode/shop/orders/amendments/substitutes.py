@@ -7,7 +7,7 @@ seller's next amendment or cancellation ends an offer too; the node then makes i
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from typing import cast
 
@@ -17,7 +17,7 @@ from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.amendments import preview_amendment
-from coopnode.protocol.orders.bodies import EventBody, omit_fields, select_fields
+from coopnode.protocol.orders.bodies import EventBody, LineChange, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -97,18 +97,9 @@ def _renew_offer(order: OrderState, missing: Mapping[int, Quantity]) -> EventBod
     events = list(iter_events(order, *_CHANGE_KINDS))
     position = max(number for number, event in enumerate(events) if event.is_proposal)
     offer, *later = events[position:]
-    is_answered = any(event.side is OrderSide.BUYER or event.kind is OrderEventKind.REJECT_AMENDMENT for event in later)
-    if not is_offer(offer) or not later or is_answered:
+    if not is_offer(offer) or not later or any(map(_is_answer, later)):
         return None
-    changed = [change for event in later for change in event.body.get("changes", ())]
-    repriced = {change["line"] for change in changed if "price" in change}
-    settled = {change["line"] for change in changed if "quantity" in change}
-    settled |= {number for event in later for number, _quantity in event.body.get("lines", ())}
-    changes = [
-        omit_fields(change, "price") if change["line"] in repriced else change
-        for change in offer.body.get("changes", ())
-        if "quantity" in change and (change["line"] in missing or change["line"] not in settled)
-    ]
+    changes = _list_open_changes(offer.body, [event.body for event in later], missing)
     if not any(change["line"] in missing for change in changes):
         return None
     body = select_fields(offer.body, "event", "additions", "shipping", "reason", "restock")
@@ -116,7 +107,28 @@ def _renew_offer(order: OrderState, missing: Mapping[int, Quantity]) -> EventBod
         body = omit_fields(body, "shipping")
     body = cast("EventBody", {**body, "changes": changes, "shortage": True})
     body["total_minor"] = preview_amendment(order, body).total.total_minor
-    return body if reducer.validate_event(order, OrderSide.SELLER, body).pending_amendment else None
+    is_pending = reducer.validate_event(order, OrderSide.SELLER, body).pending_amendment is not None
+    return body if is_pending else None
+
+
+def _is_answer(event: OrderEvent) -> bool:
+    """Return whether an event ends an offer for good: the buyer has acted, or the seller has withdrawn it."""
+    return event.side is OrderSide.BUYER or event.kind is OrderEventKind.REJECT_AMENDMENT
+
+
+def _list_open_changes(offer: EventBody, later: Sequence[EventBody], missing: Container[int]) -> list[LineChange]:
+    """Return an offer's changes of quantity, without what would undo the seller's *later* changes."""
+    changed = [change for body in later for change in body.get("changes", ())]
+    repriced = {change["line"] for change in changed if "price" in change}
+    resized = {change["line"] for change in changed if "quantity" in change}
+    canceled = {number for body in later for number, _quantity in body.get("lines", ())}
+    changes = []
+    for change in offer.get("changes", ()):
+        number = change["line"]
+        is_superseded = number in resized | canceled and number not in missing
+        if "quantity" in change and not is_superseded:
+            changes.append(omit_fields(change, "price") if number in repriced else change)
+    return changes
 
 
 def _find_limits(order: OrderState) -> dict[int, tuple[Quantity, EventBody]]:
