@@ -307,3 +307,9 @@ async def test_shopping_list_says_what_a_partner_has(pair: Partnership) -> None:
     assert (
         f'href="{partner["path"]}"' in (await pair.north.request("POST", "/list", data=form | {"partners": "1"})).text
     )
+    call = {"name": "plan_shopping_list", "arguments": form}
+    answer = await pair.north.request(
+        "POST", "/mcp", json={"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": call}
+    )
+    honey = answer.json()["result"]["structuredContent"]["lines"][1]
+    assert (honey["status"], honey["partner"]["coop_name"]) == ("unavailable", "South")
