@@ -10,9 +10,6 @@ from coopnode.node.cli.context import with_examples
 from coopnode.node.cli.operations import add_operation
 
 _REFERENCE = "RF45H3K9T2M7Q4XA"
-_TREASURER_NOTE = (
-    "Money that is not passed on within its month needs a treasurer, who pays it out of the co-op's account."
-)
 
 
 @click.group("joint")
@@ -47,8 +44,6 @@ def _print_list(result: schemas.JointPaymentList) -> None:
         accounts,
         empty="No licenses yet. Grant one with `coopnode payment joint license`.",
     )
-    if result.warning:
-        output.print_line(result.warning)
     if result.payments:
         output.print_line()
         rows = ((row.reference, row.total.text, row.status.replace("_", " "), row.sellers) for row in result.payments)
@@ -82,7 +77,7 @@ def _print_payment(view: schemas.JointPaymentView) -> None:
 add_operation(
     joint,
     schemas.GrantCollectingLicense,
-    "Licensed {member}. They start collecting with `coopnode payment joint accept`.\n" + _TREASURER_NOTE,
+    "Licensed {member}. They start collecting with `coopnode payment joint accept`.",
     "coopnode payment joint license 'Farm Shop' 2000",
 )
 add_operation(
@@ -94,8 +89,7 @@ add_operation(
 add_operation(
     joint,
     schemas.StartCollecting,
-    "You collect for {member} while you have their license. Check whether the law requires a payment license.\n"
-    + _TREASURER_NOTE,
+    "You collect for {member} while you have their license. Check whether the law requires a payment license.",
     "coopnode payment joint accept Mill",
 )
 add_operation(joint, schemas.StopCollecting, "Buyers now pay {member} separately.", "coopnode payment joint stop Mill")

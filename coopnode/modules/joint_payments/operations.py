@@ -104,10 +104,7 @@ def list_payments(
         for row in tx.table(OrderTable).search(order_filter, schemas.PAGE_SIZE, offset)
     ]
     return schemas.JointPaymentList(
-        views.list_accounts(tx, context),
-        payments,
-        tx.table(OrderTable).count(order_filter),
-        views.get_treasurer_warning(context),
+        views.list_accounts(tx, context), payments, tx.table(OrderTable).count(order_filter)
     )
 
 
@@ -226,34 +223,30 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
     if request.expected_minor not in (None, owed_minor):
         raise InvalidInputError("This balance has changed since you viewed it. Review it and try again.")
     month = to_month(context.env.now_ms())
-    # It comes off this month's statement, so an earlier one would demand the same money again.
+    # It comes off this month's statement, so a treasurer would demand the same money again for an earlier one.
+    is_billed = views.has_treasurer(context)
     sign = -1 if request.repayment else 1
     current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(month, 0)
     earlier_minor = sign * owed_minor - current_minor
-    rows = tx.table(CollectingTable).list_by_account(account)
     if request.repayment:
         event = OrderSide.BUYER, OrderEventKind.CONFIRM_REPAYMENT
-        available = {row.thread_id: row.remitted_minor for row in rows}
+        available = {row.thread_id: row.remitted_minor for row in tx.table(CollectingTable).list_by_account(account)}
         limit_minor = sum(available.values())
     else:
         event = OrderSide.SELLER, OrderEventKind.CONFIRM_REMITTANCE
-        # It goes on the orders that were paid this month, even if they were refunded while it was on its way.
-        unremitted = tx.table(CollectingTable).sum_unremitted(account, month)
-        available = {row.thread_id: max(0, unremitted.get(row.thread_id, 0)) for row in rows}
+        available = _list_unremitted(tx, account, month)
         current_minor = sum(available.values())
         limit_minor = current_minor + max(0, earlier_minor)
+        if not is_billed:
+            available = _list_unremitted(tx, account, first_month=0)
+            limit_minor = min(max(current_minor, owed_minor), sum(available.values()))
     if limit_minor <= 0:
         raise InvalidInputError(
             "This member owes you nothing in {currency} that can be paid directly.",
             currency=truncate_input(account.currency),
         )
     left_minor = _parse_amount(request.amount, account.currency, limit_minor)
-    if earlier_minor > 0 and left_minor > current_minor:
-        if not views.has_treasurer(context):
-            raise InvalidInputError(
-                "{amount} is on an earlier statement, which only a treasurer can settle. Propose an election.",
-                amount=format_money(earlier_minor, account.currency),
-            ).for_field("amount")
+    if is_billed and earlier_minor > 0 and left_minor > current_minor:
         raise InvalidInputError(
             "{amount} is on an earlier statement, and must be paid through the co-op. If you have received it, pay it "
             "back.",
@@ -265,6 +258,16 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
             orders.send_order_event(mailbox, thread_id, *event, {"amount_minor": part_minor, "paid_ms": paid_ms})
             left_minor -= part_minor
     return PriceSchema.from_minor(CollectingBalances(tx, context).get_owed_minor(account), account.currency)
+
+
+def _list_unremitted(tx: Transaction, account: CollectingAccount, first_month: int) -> dict[bytes, int]:
+    """Return how much a remittance can put on each order that was paid since a month, newest order first.
+
+    Refunds do not reduce it, since an order can be refunded while the money is on its way.
+    """
+    table = tx.table(CollectingTable)
+    unremitted = table.sum_unremitted(account, first_month)
+    return {row.thread_id: max(0, unremitted.get(row.thread_id, 0)) for row in table.list_by_account(account)}
 
 
 def _parse_amount(text: str, currency: str, limit_minor: int, field: str = "amount") -> int:

@@ -56,8 +56,6 @@ class JointPaymentList(Struct):
     accounts: list[CollectingAccountView]
     payments: list[JointPaymentSummary]
     total: int
-    warning: str = ""
-    """Why the statements cannot pass collected money on, if they cannot."""
 
 
 class CoveredOrderView(Struct):

@@ -113,13 +113,13 @@ class CollectingTable(FeatureTable):
         """Return all amounts, oldest first."""
         return self._select(CollectedAmountRow, "ORDER BY sent_ms, thread, id")
 
-    def sum_unremitted(self, account: CollectingAccount, month: int) -> dict[bytes, int]:
-        """Return the receipts of one month less its remittances, by order. Refunds are left out."""
+    def sum_unremitted(self, account: CollectingAccount, first_month: int) -> dict[bytes, int]:
+        """Return the receipts less the remittances since a month (YYYYMM), by order. Refunds are left out."""
         sql = (
             f"SELECT thread, CAST(sum(amount_minor) AS BIGINT) FROM collected_amounts WHERE {_IN_ACCOUNT}"
-            " AND month = ? AND (kind = ? OR amount_minor > 0) GROUP BY thread"
+            " AND month >= ? AND (kind = ? OR amount_minor > 0) GROUP BY thread"
         )
-        return dict(self._execute(sql, (*account, month, REMITTANCE)).fetchall())
+        return dict(self._execute(sql, (*account, first_month, REMITTANCE)).fetchall())
 
     def sum_by_month(self, account: CollectingAccount, since_ms: int) -> dict[int, int]:
         """Return what an account has added to each monthly statement."""

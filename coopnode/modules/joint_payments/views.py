@@ -109,13 +109,6 @@ def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[
 
 
 def has_treasurer(context: NodeContext) -> bool:
-    """Return whether a treasurer can pay the statements, which alone settle what was collected in earlier months."""
+    """Return whether a treasurer can settle the statements. Otherwise, collectors pay sellers directly."""
     holders = context.require_state().offices.get(TREASURER_OFFICE, ())
     return any(context.env.now_ms() <= until_ms for _holder, until_ms in holders)
-
-
-def get_treasurer_warning(context: NodeContext) -> str:
-    """Return what to do if the co-op has no treasurer, or else ""."""
-    if context.coop is None or has_treasurer(context):
-        return ""
-    return _("The co-op has no treasurer. Elect one, or pass collected money on before its month ends.")

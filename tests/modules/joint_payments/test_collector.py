@@ -729,18 +729,34 @@ async def test_pages_explain_a_refund_that_is_due_and_a_debt_that_waits(coop: Co
         assert "only after payment from bert" in text
 
 
-async def test_coop_without_a_treasurer_is_told_to_settle_within_the_month(coop: CollectingCoop) -> None:
-    assert not coop.run("anna", schemas.ListJointPayments)["warning"]
+def test_coop_without_a_treasurer_settles_earlier_months_directly(coop: CollectingCoop) -> None:
     appoint_treasurer(coop.env.net, "cara", until_ms=1)
     assert list_tasks(coop) == []
-    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    cart = coop.check_out(anna=2, bert=1)
+    coop.import_transfer(cart, 3_570)
     assert list_tasks(coop) == ["Collected money to settle without a treasurer"]
     set_time(coop.env, "2028-01-05T09:00Z")
-    with pytest.raises(InvalidInputError, match="only a treasurer can settle"):
-        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="23.80")
-    async with serve_member(coop.env.net, "anna") as node:
-        admin = await log_in_admin(node)
-        assert "The co-op has no treasurer." in parse_page(await admin.get("/admin/payments/joint")).text
+    coop.import_transfer(coop.check_out(anna=1, bert=1), 2_380, "2028-01-05")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="30")
+    with pytest.raises(InvalidInputError, match=r"up to €5\.70"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="5.71")
+    set_time(coop.env, "2028-02-05T09:00Z")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="5.70")
+    assert coop.get_debt("anna") == 0
+    assert list_tasks(coop) == []
+    with pytest.raises(InvalidInputError, match="owes you nothing"):
+        coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="1")
+
+    coop.cancel_and_refund("anna", cart)
+    set_time(coop.env, "2028-03-05T09:00Z")
+    coop.run("bert", schemas.ConfirmRemittance, member="anna", amount="23.80", repayment=True)
+    assert coop.get_debt("anna") == 0
+
+    appoint_treasurer(coop.env.net, "cara")
+    set_time(coop.env, "2028-04-05T09:00Z")
+    for month in ("2027-12", "2028-01", "2028-02", "2028-03"):
+        coop.settle(month)
+    assert coop.get_debt("anna") == 0
 
 
 def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None:
