@@ -362,4 +362,6 @@ async def test_pages_say_what_ends_the_offer_of_a_substitute(market: OrderEnviro
     async with serve_member(market.net) as node:
         session = await log_in_admin(node)
         assert "without the missing items" in parse_page(await session.get(f"{ORDERS}/{order}")).text
-        assert "ends the offer" in parse_page(await session.get(f"{ORDERS}/{order}/edit")).text
+        text = parse_page(await session.get(f"{ORDERS}/{order}/edit")).text
+        assert "ends the offer" in text
+        assert "Only 1 left" in text

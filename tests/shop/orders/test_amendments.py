@@ -188,6 +188,40 @@ def test_final_weight_keeps_an_offered_substitute(shop: OrderEnvironment, action
 
 
 @pytest.mark.parametrize(
+    ("available", "action", "total_minor"),
+    [(0, "accept_amendment", 2_745), (0, "reject_amendment", 2_000), ("0.2", "reject_amendment", 2_498)],
+)
+def test_confirming_weights_keeps_a_shortage(
+    shop: OrderEnvironment, available: int | str, action: str, total_minor: int
+) -> None:
+    for sku, price_minor in (("HAM", 2_000), ("BRIE", 1_490)):
+        run(shop, AddListing, sku=sku, listing=LISTINGS["CHEESE"] | {"price_minor": price_minor, "currency": "EUR"})
+    order = pick_up(shop, ("CHEESE", "0.5"), ("HAM", 1))
+    run(shop, ReportShortage, sku="CHEESE", available=available, substitute="BRIE")
+    amend(shop, order, ("CHEESE", "0.5"), ("HAM", 1))
+    answer(shop, order, action)
+    assert shop.view_order("bert", order)["total"]["minor"] == total_minor
+
+
+def test_confirming_weights_keeps_a_proposed_replacement(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("CHEESE", "0.5"))
+    amend(shop, order, ("CHEESE", 0), ("PAN", 1))
+    with pytest.raises(InvalidInputError, match="would not change"):
+        amend(shop, order, ("CHEESE", "0.5"))
+    assert answer(shop, order)["total"]["minor"] == 1_190
+
+
+@pytest.mark.parametrize(("weight", "is_offered"), [("0.21", True), ("0.48", False), ("0.52", False)])
+def test_goods_that_turn_up_need_no_substitute(shop: OrderEnvironment, weight: str, *, is_offered: bool) -> None:
+    run(shop, AddListing, sku="BRIE", listing=LISTINGS["CHEESE"] | {"currency": "EUR"})
+    order = pick_up(shop, ("CHEESE", "0.5"))
+    run(shop, ReportShortage, sku="CHEESE", available="0.2", substitute="BRIE")
+    amend(shop, order, ("CHEESE", weight))
+    view = shop.view_order("bert", order)
+    assert (str(view["lines"][0]["supplied"]), bool(view["pending_amendment"])) == (weight, is_offered)
+
+
+@pytest.mark.parametrize(
     ("change", "accepted"),
     [
         (lambda shop, order: amend(shop, order, ("CHEESE", "0.52")), {"MILK": 6}),

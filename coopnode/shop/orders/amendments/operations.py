@@ -115,8 +115,10 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
 
 
 def _is_weighing(order: OrderState, changes: OrderChanges) -> bool:
-    """Return whether the changes only enter final weights."""
+    """Return whether the changes only enter final weights, which leave a pending amendment in place."""
     if changes.discount_minor or changes.discount_bp or changes.remove_discounts or changes.prices:
+        return False
+    if _weighs_missing_goods(order, changes):  # They have turned up, so they need no substitute.
         return False
     current = repricing.get_quantities(order)
     by_weight = {line.quoted["sku"] for line in order.lines if "weight_tolerance_bp" in line.quoted}
@@ -125,13 +127,27 @@ def _is_weighing(order: OrderState, changes: OrderChanges) -> bool:
     )
 
 
+def _weighs_missing_goods(order: OrderState, changes: OrderChanges) -> bool:
+    """Return whether a new weight is nearer to what was ordered than to what a shortage has left of it."""
+    entered = {sku: decode_decimal(quantity) for sku, quantity in changes.quantities}
+    for number, missing in substitutes.find_missing(order).items():
+        line = order.lines[number]
+        shortfall = line.supplied - entered.get(line.quoted["sku"], line.supplied)
+        if shortfall and 2 * shortfall < missing and not is_deposit(line.quoted):
+            return True
+    return False
+
+
 def _confirm_weights(order: OrderState, changes: OrderChanges) -> EventBody | None:
     """Return the amendment that records final weights which equal the ordered ones, or None if there are none."""
     entered = dict(changes.quantities)
+    # A form sends every line, also those that the pending amendment takes out. Nobody has weighed these.
+    proposed = amendments.preview_amendment(order, order.pending_amendment.body) if order.pending_amendment else order
     confirmed: list[LineChange] = [
         {"line": number, "quantity": encode_decimal(order.lines[number].supplied)}
         for number in weights.list_unweighed_lines(order)
         if order.lines[number].quoted["sku"] in entered
+        and proposed.lines[number].supplied >= order.lines[number].supplied
     ]
     if not confirmed:
         return None
