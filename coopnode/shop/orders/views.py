@@ -79,6 +79,7 @@ from coopnode.shop.payments.status import (
 from coopnode.shop.shipping import delivery_days
 from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
+from coopnode.shop.taxes.held_orders import explain_missing_tax
 
 
 def build_order_summary(
@@ -258,6 +259,10 @@ def _iter_warnings(
             yield Message("This buyer is no longer a member. Check the prices and payment terms before you accept.")
         if order.status is transitions.ORDERED and is_credit_to_suspended_member(mailbox.context, order):
             yield Message("This buyer is suspended from the co-op: accept only if you trust them to pay later.")
+        if order.status is transitions.ORDERED and repricing.has_catalog_prices(order):
+            quoted_lines = (line.quoted for line in order.lines)
+            if missing_tax := explain_missing_tax(mailbox.tx, mailbox.context, quoted_lines):
+                yield missing_tax
         yield from offers.list_shortages(mailbox.tx, mailbox.context, thread_id, order)
         yield from repricing.list_unmet_minimums(mailbox, order)
         if skipped := issuing.explain_skipped_invoice(mailbox.tx, mailbox.context, thread_id, order):

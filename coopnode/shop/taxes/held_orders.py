@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -19,6 +20,10 @@ from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.taxes.decision import follows_eu_rules
 
 MAX_RESUMED_ORDERS = 500
+MISSING_DEPOSIT_RATE = Message(
+    "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax set`): 0 if not, "
+    "or else the state's rate."
+)
 
 
 def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
@@ -42,8 +47,8 @@ def _needs_rate(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     return has_rates or bool(terms.tax_table.places) or not all(map(is_tax_included, untaxed))
 
 
-def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine]) -> None:
-    """Raise InvalidInputError if goods lack their tax. That of a service can depend on more than a table can state."""
+def explain_missing_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine]) -> Message | None:
+    """Tell the seller which rate goods lack, if any. That of a service can depend on more than a table can state."""
     terms = SellerTerms(tx, context, context.member_id)
     lines = list(lines)
     # A deposit has the SKU of its item, and is taxed like it.
@@ -51,15 +56,19 @@ def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine
     for line in lines:
         if line["sku"] not in services and lacks_tax(tx, terms, [line]):
             if is_deposit(line):
-                raise InvalidInputError(
-                    "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax "
-                    "set`): 0 if not, or else the state's rate."
-                )
-            raise InvalidInputError(
+                return MISSING_DEPOSIT_RATE
+            return Message(
                 "No tax rate fits '{title}' at this address. Add one under Taxes (`coopnode tax set`), even 0, and "
                 "check the product's own rate and class.",
                 title=line["title"],
             )
+    return None
+
+
+def require_tax(tx: Transaction, context: NodeContext, lines: Iterable[QuoteLine]) -> None:
+    """Raise InvalidInputError if goods lack their tax."""
+    if problem := explain_missing_tax(tx, context, lines):
+        raise InvalidInputError(problem)
 
 
 def resume_held_orders(tx: Transaction, context: NodeContext) -> None:

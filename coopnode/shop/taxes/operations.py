@@ -21,15 +21,15 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, try_decode_record
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.orders.bodies import QuoteLine
+from coopnode.protocol.orders.bodies import QuoteLine, select_fields
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.operations import set_invoice_settings
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.invoices.settings import load_invoice_settings, load_taxing_terms
 from coopnode.shop.taxes import csv_import, editing, places, publishing
 from coopnode.shop.taxes import rpc_schemas as schemas
-from coopnode.shop.taxes.decision import TaxSituation, decide_tax, follows_eu_rules
-from coopnode.shop.taxes.held_orders import resume_held_orders
+from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, decide_tax, follows_eu_rules
+from coopnode.shop.taxes.held_orders import MISSING_DEPOSIT_RATE, resume_held_orders
 from coopnode.shop.taxes.models import HST_PROVINCES, REGIONAL_TAX_COUNTRIES, DestinationRate, format_place
 
 EXPIRY_NOTICE_MS = 14 * DAY_MS
@@ -167,8 +167,11 @@ def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> sc
         situation = TaxSituation(terms.vat_options, terms.tax_table, {}, is_shipped=False, default_bp=default_bp)
         home_bp = decide_tax(situation, line, {}).get("tax_bp")
         warnings += _iter_home_warnings(terms, default_bp)
+        listings = _sample_listings(tx, context)
         if home_bp is not None:
-            warnings += _iter_product_warnings(tx, context, situation)
+            warnings += _iter_product_warnings(listings, situation)
+        if _lacks_deposit_rate(listings, terms, situation):
+            warnings.append(MISSING_DEPOSIT_RATE)
     home_percent = "" if home_bp is None else format_tax_rate(home_bp)
     return schemas.TaxTableStatus(get_publication_status(tx, context), home_percent, warnings)
 
@@ -204,11 +207,25 @@ def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Ite
         )
 
 
-def _iter_product_warnings(tx: Transaction, context: NodeContext, situation: TaxSituation) -> Iterator[Message]:
+def _sample_listings(tx: Transaction, context: NodeContext) -> list[ListingRecord]:
+    records = sample_own_records(tx, context, LISTING, MAX_CHECKED_PRODUCTS)
+    return [cast("ListingRecord", try_decode_record(LISTING, key, value) or {}) for key, value in records.items()]
+
+
+def _lacks_deposit_rate(listings: Sequence[ListingRecord], terms: SellerTerms, situation: TaxSituation) -> bool:
+    """Return whether a product could be sold at the shop if only the tax on its deposit were known."""
+    for listing in listings:
+        if listing.get("deposit_minor"):
+            line = cast("QuoteLine", select_fields(listing, *TAX_FIELDS) | terms.get_default_tax(listing))
+            if decide_tax(situation, line, listing) and not decide_tax(situation, line | {"deposit": True}, listing):
+                return True
+    return False
+
+
+def _iter_product_warnings(listings: Sequence[ListingRecord], situation: TaxSituation) -> Iterator[Message]:
     """Name each tax class or own rate whose products cannot be sold at the shop."""
     examples: dict[tuple[str, object], ListingRecord] = {}
-    for key, value in sample_own_records(tx, context, LISTING, MAX_CHECKED_PRODUCTS).items():
-        listing = cast("ListingRecord", try_decode_record(LISTING, key, value) or {})
+    for listing in listings:
         if listing.keys() & {"tax_class", "tax_bp"} and "tax_category" not in listing:
             examples.setdefault((listing.get("tax_class", ""), listing.get("tax_bp")), listing)
     for listing in examples.values():

@@ -249,9 +249,12 @@ def test_postal_code_without_a_local_rate_waits(texas: OrderEnvironment) -> None
 def test_seller_says_where_deposits_are_taxed(texas: OrderEnvironment) -> None:
     keg = {"title": "Keg", "price_minor": 10_000, "deposit_minor": 2_000, "currency": "USD"}
     run(texas, AddListing, sku="keg", listing=keg)
+    order = buy(texas, "keg", "US 99201")
+    assert "Are deposits taxed" in str(order["warnings"])
+    assert "Are deposits taxed" in str(run(texas, ListTaxRates)["warnings"])
     with pytest.raises(InvalidInputError, match="Are deposits taxed"):
-        texas.send_event("anna", buy(texas, "keg", "US 99201")["id"], "accept")
-    run(texas, SetTaxRate, destination="US", percent="0", tax_class="deposit")
+        texas.send_event("anna", order["id"], "accept")
+    assert "deposits" not in str(run(texas, SetTaxRate, destination="US", percent="0", tax_class="deposit")["warnings"])
     run(texas, SetTaxRate, destination="US-CA", percent="7.25", tax_class="deposit")
     assert charge(texas, "keg", "US 78701", "pick-up") == {"State": 625, "Austin Local": 200}
     assert charge(texas, "keg", "US 95814") == {"State": 870}
