@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 from coopnode.node.cli import main
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, ListPaymentMethods, PaymentMethodSettings
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.shop.payments.paying_shop import IBAN, buy, get_sale, shop
@@ -42,6 +43,17 @@ async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: Runni
     assert (await guest.post(path, {"order": (await get_sale(shop)).id, "action": "report_payment"})).status == 303
     assert "You reported a payment of €5.00" in (await guest.page(path)).text
     assert (await guest.get(path.replace("/pay", "x/pay"))).status == 404
+
+
+async def test_payment_page_asks_about_a_proposed_change(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    guest, path = await buy(shop, payment_method0="transfer")
+    sale = await get_sale(shop)
+    sale = await shop.node.execute(AmendOrder(sale.id, OrderChanges(quantities=[(sale.lines[0].sku, 3)])))
+    assert sale.pending_amendment is not None
+    assert "Decline change" in (await guest.page(path)).text
+    await guest.post(path, {"order": sale.id, "action": "accept_amendment", "amendment": sale.pending_amendment.id})
+    assert "Amount due: €7.50" in (await guest.page(path)).text
 
 
 async def test_checkout_says_when_payment_requires_pickup(shop: RunningNode) -> None:
