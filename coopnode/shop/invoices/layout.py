@@ -202,6 +202,8 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
     price_minor = _get_charged_net_price(amounts, line.quantity) if is_net else amounts.quoted_price_minor
     amount_minor = amounts.net_minor if is_net else amounts.quoted_minor
     price = format_base_price(price_minor, currency, amounts.base_quantity, is_exact=True)
+    if amounts.base_quantity > 1 and not line.pack_label and (unit := get_unit_label(line.unit)):
+        price += f"\u00a0{unit}"
     return ItemRow(
         line.title,
         (quantity, price, _format_rate(document, amounts.tax), format_money(amount_minor, currency)),

@@ -17,7 +17,8 @@ from coopnode.common import i18n, units
 from coopnode.common.i18n import Message
 from coopnode.common.unit_names import format_with_unit
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.orders.totals import BP_SCALE
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.invoices import bank_accounts, bank_details
 from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, list_account_rows
@@ -60,10 +61,17 @@ def find_shortage(order: CheckoutOrderView) -> Shortage | None:
         return Shortage([], announcement) if is_announced else None
     answers = [event for event in events if event.action in ("accept", "cancel")]
     has_canceled = any(event.action == "cancel" for event in answers)
-    lines = [line for line in order.lines if line.supplied < line.ordered and not line.is_deposit]
+    lines = [line for line in order.lines if _is_short(line) and not line.is_deposit]
     if order.is_expired or not lines or not (has_canceled or any(line.accepted < line.ordered for line in lines)):
         return None
     return Shortage(lines, answers[-1].text)
+
+
+def _is_short(line: OrderLineView) -> bool:
+    """Return whether less is supplied than was ordered, and than a final weight may differ by."""
+    ordered = decode_decimal(line.ordered)
+    supplied = decode_decimal(line.supplied)
+    return (ordered - supplied) * BP_SCALE > ordered * (line.weight_tolerance_bp or 0)
 
 
 def format_unavailable_reason(reason: str, available: Quantity, unit_label: str = "") -> str:

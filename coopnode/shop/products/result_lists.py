@@ -178,7 +178,10 @@ def _render_price(item: ProductCard) -> str:
             text += f' <span class="small muted">{_escape(note)}</span>'
         return text
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
-    if (unit := get_measure_unit(item)) and get_quantity_step(item) % 1 and "base_quantity" not in price:
+    unit = get_measure_unit(item)
+    if unit and "base_quantity" in price:
+        text += f"&nbsp;{get_unit_symbol(unit)}"
+    elif unit and get_quantity_step(item) % 1:
         text += f" / {get_unit_symbol(unit)}"
     if filters.is_plus_tax(item):
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'

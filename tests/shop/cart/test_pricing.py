@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.shop.cart.guest_shop import MILL
@@ -99,3 +101,21 @@ async def test_net_price_is_plus_tax_only_if_there_is_any(shop: RunningNode, rat
     pages = [await guest.page(path) for path in ("/?q=quail", "/cart", "/cart/checkout")]
     pages.append(await guest.page((await guest.check_out()).headers["Location"]))
     assert ["plus tax" in page.text for page in pages] == [is_taxed] * 4
+
+
+async def test_goods_priced_per_100_grams(shop: RunningNode) -> None:
+    ham = {"title": "Ham", "price_minor": 379, "currency": "EUR", "unit": "GRM", "base_quantity": 100}
+    await shop.node.execute(AddListing("ham", ham | {"tax_bp": 700, "weight_tolerance_bp": 1_000}))
+    await shop.wait_for_index()
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
+    await guest.post("/cart", {"add": f"{mill}:200:ham"})
+    path = (await guest.check_out()).headers["Location"]
+    [row] = (await shop.node.execute(ListOrders(side="seller"))).orders
+    sale = parse_page(await admin.get(f"/admin/orders/{row.id}?side=seller"))
+    for page in (await guest.page("/?q=ham"), await guest.page(f"/listing/{mill}/ham"), sale):
+        assert "€3.79 per 100 g" in " ".join(page.text.split())
+    for grams, is_short in ((195, False), (150, True)):
+        await shop.node.execute(AmendOrder(row.id, OrderChanges(quantities=[("ham", grams)])))
+        assert ("Less than you ordered" in (await guest.page(path)).text) == is_short
