@@ -161,7 +161,10 @@ def _require_current_prices(order: OrderState, draft: OrderState, quote: QuoteDr
         line = convert_line(line, tax_included=is_tax_included(after.quoted))
         if _get_unit_price_minor(after.quoted) < _get_unit_price_minor(line):
             raise DebtControlError(
-                Message("'{title}' costs more now than in this order. Sell more in a new order.", title=line["title"])
+                Message(
+                    "'{title}' costs more now than in this order. Ask a manager, or sell more in a new order.",
+                    title=line["title"],
+                )
             )
 
 
