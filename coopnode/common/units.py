@@ -100,7 +100,7 @@ _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
     ("RM", None, 0, "ream reams ries ramette ramettes rame rames"),
     ("XPK", None, 0, "pack packs package packages packet packets packung packungen päckchen pckg pck pkg pkt pk paket"
      " pakete paquet paquets lot lots plaquette plaquettes"),
-    ("XBX", None, 0, "box boxes schachtel schachteln boîte boîtes"),
+    ("XBX", None, 0, "box boxes bx bxs schachtel schachteln boîte boîtes"),
     ("XCT", None, 0, "carton cartons karton kartons"),
     ("XBG", None, 0, "bag bags beutel btl tüte tüten sachet sachets"),
     ("XPO", None, 0, "pouch pouches"),

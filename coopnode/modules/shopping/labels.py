@@ -47,6 +47,7 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
         MatchReason.ATTRIBUTE_UNSTATED: _("The description does not say whether it is {words}.", words=words),
         MatchReason.MISSING_WORDS: _("The description does not mention {words}.", words=words),
         MatchReason.OTHER_MEASURE: _("Sold in a different unit."),
+        MatchReason.OTHER_PACKAGE: _("Sold in a different unit."),
         MatchReason.SOLD_OUT: _("Sold out."),
         MatchReason.OVERPRICED: _("Similar products cost much less."),
         MatchReason.LOW_STOCK: _("Not enough in stock."),

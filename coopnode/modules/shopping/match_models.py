@@ -64,12 +64,20 @@ class MatchReason(StrEnum):
     """It is sold by measure, and the line gives only a count or no amount."""
     OTHER_PACK_SIZE = "other_pack_size"
     """The line asks for another pack size or length."""
+    OTHER_PACKAGE = "other_package"
+    """The line asks for a case or sack, and it does not seem to be one."""
     EXCLUDED = "excluded"
     """The buyer has excluded it."""
 
 
 _QUANTITY_DOUBTS = frozenset(
-    {MatchReason.OTHER_MEASURE, MatchReason.SIZE_UNKNOWN, MatchReason.AMOUNT_UNSTATED, MatchReason.LOW_STOCK}
+    {
+        MatchReason.OTHER_MEASURE,
+        MatchReason.OTHER_PACKAGE,
+        MatchReason.SIZE_UNKNOWN,
+        MatchReason.AMOUNT_UNSTATED,
+        MatchReason.LOW_STOCK,
+    }
 )
 _PRODUCT_DOUBTS = frozenset(
     {

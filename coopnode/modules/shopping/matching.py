@@ -56,6 +56,7 @@ _SIZE_REASONS = {
     PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
     PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
     PackSizeSource.UNMEASURED: MatchReason.AMOUNT_UNSTATED,
+    PackSizeSource.OTHER_PACKAGE: MatchReason.OTHER_PACKAGE,
 }
 _TRAILING_COUNT = re.compile(r"(\D+) ([1-9]|1[0-2])")
 """A higher number is more likely a type, as in "Mehl 405"."""

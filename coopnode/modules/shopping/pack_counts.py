@@ -44,8 +44,8 @@ _SPELLED_NUMBERS = {"half": "1/2", "quarter": "1/4"}
 _TITLE_AMOUNT = re.compile(r"(?<![\w.,/])(\d+(?:[.,/]\d+)?) ?(fl oz|[^\W\d_]+)\b")
 _TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI", "QTI", "GLI", "OZA", "MTR", "FOT"})
 _PIECES = re.compile(
-    r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
-    r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
+    r"\b(?:box|pack|packet|bag|set|carton|case|crate|tray|sleeve|lot|boite|paquet|packung|beutel|dose|net|filet"
+    r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b(?! (?:kg|lbs?)\b)"
     r"|\b(\d{1,5}) ?(?:pcs|pc|count|ct|stuck|stk|pack|pk|er pack|er packung|pieces?)\b"
 )
 """Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack", "6-pack"."""
@@ -58,6 +58,15 @@ _LAST_REMARK = re.compile(r"\(\d{2,4}\)$|[,(][^,(]*(?<!\d )\b([^\W\d]+)\)?$")
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
+_CASES = frozenset({"XCS", "XCR"})
+_SACK = "XSA"
+_WHOLESALE_PACKAGES = {"XCS": _CASES, "XCR": _CASES, _SACK: frozenset({_SACK}), "XPX": frozenset({"XPX"})}
+"""Cases, crates, sacks and pallets, with the packages that may stand in for each. An ordinary pack may not."""
+_MIN_SACK_MICRO = 4_500_000
+"""A pack of 10 lb or 4.5 liters is a sack, whatever its title calls it."""
+_FRENCH_BAG = re.compile(r"\bsacs?\b", re.IGNORECASE)
+"""Unlike a sack, it can be of any size."""
+_POUND_SIGN = re.compile(r"(?<=\d)#(?!\w)")
 _ROUND_FRACTIONS = (1, 2, 4, 10, 8, 100)
 """Into how many parts people divide a unit, the most likely first."""
 _DOZEN = "DZN"
@@ -88,6 +97,8 @@ class PackSizeSource(StrEnum):
     """One pack is assumed to cover the line."""
     UNMEASURED = "unmeasured"
     """The goods are sold by measure and the line states none, so a kilogram, liter or meter stands in for a pack."""
+    OTHER_PACKAGE = "other_package"
+    """The line counts cases or sacks, and a pack that does not seem to be one stands in for each."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,7 +205,9 @@ def _build_counted_option(listing: ListingView, required: RequiredAmount) -> Pac
             pieces = max(bulk.size // required.piece_weight_g, required.amount)
             return structs.replace(bulk, size=pieces, size_source=PackSizeSource.ESTIMATED)
     pack = _build_pack_option(listing, required)
-    return pack and structs.replace(pack, size_source=PackSizeSource.UNMEASURED)
+    if pack is None or pack.size_source is PackSizeSource.OTHER_PACKAGE:
+        return pack
+    return structs.replace(pack, size_source=PackSizeSource.UNMEASURED)
 
 
 def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOption | None:
@@ -206,6 +219,8 @@ def _build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOp
         PackOption, price_tiers=tiers, min_quantity=min_quantity, base_quantity=listing.get("base_quantity", 1)
     )
     if required.measure is None:
+        if _is_other_package(listing, required):
+            return build(1, PackSizeSource.OTHER_PACKAGE)
         count = _count_units(listing, required) if required.unit else 1
         source = PackSizeSource.STATED if count else PackSizeSource.UNKNOWN
         return build(count or required.amount, source)
@@ -295,6 +310,20 @@ def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAm
         priced.append(SupplyPriceTier(1, ceil(Fraction(quantity) * prices[-1] / listing.get("base_quantity", 1))))
     size = int(quantity * unit_micro) // _MICRO_PER_MILLI
     return PackOption(size, PackSizeSource.STATED, tuple(priced), bulk_quantity=quantity)
+
+
+def _is_other_package(listing: ListingView, required: RequiredAmount) -> bool:
+    """Return whether a line asks for a wholesale package, such as a case, and nothing says that the listing is one."""
+    packages = _WHOLESALE_PACKAGES.get(required.unit)
+    if packages is None or _FRENCH_BAG.search(required.line_text):
+        return False
+    title = _normalize_title(listing["title"])
+    if not packages.isdisjoint([listing.get("unit"), *map(_get_package_suffix_unit, title.split())]):
+        return False
+    if required.unit == _SACK:
+        contents = get_contents(listing)
+        return contents is None or contents[0] is BaseUnit.PIECE or contents[1] < _MIN_SACK_MICRO
+    return not (required.unit in _CASES and _MULTIPACK.search(title))
 
 
 def _count_units(listing: ListingView, required: RequiredAmount) -> int | None:
@@ -419,4 +448,4 @@ def _parse_title_amount(title: str, *, is_us: bool) -> BaseAmount | None:
 
 
 def _normalize_title(title: str) -> str:
-    return _NUMBER_BOUNDARY.sub(" ", tokenizer.fold_text(title)).replace("-", " ")
+    return _NUMBER_BOUNDARY.sub(" ", tokenizer.fold_text(_POUND_SIGN.sub("lb", title))).replace("-", " ")

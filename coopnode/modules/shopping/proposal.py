@@ -35,7 +35,13 @@ _MAX_REPETITIONS = 2
 
 _LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
 _UNSUITABLE_PACKS = frozenset(
-    {MatchReason.PACK_TOO_SMALL, MatchReason.PACK_TOO_LARGE, MatchReason.OTHER_PACK_SIZE, MatchReason.OTHER_MEASURE}
+    {
+        MatchReason.PACK_TOO_SMALL,
+        MatchReason.PACK_TOO_LARGE,
+        MatchReason.OTHER_PACK_SIZE,
+        MatchReason.OTHER_PACKAGE,
+        MatchReason.OTHER_MEASURE,
+    }
 )
 _UNSIZED_PACKS = frozenset({MatchReason.SIZE_UNKNOWN, MatchReason.AMOUNT_UNSTATED, MatchReason.OTHER_MEASURE})
 

@@ -207,7 +207,7 @@ class LineScanner:
             number = replace(number, end=number.end + 1)
         if self.peek(number.end) in lexicon.MULTIPLIERS:
             return self.parse_after_times(number)
-        if self.peek(number.end) in lexicon.SPECIFICATION_UNITS and not self._is_brand(number.end):
+        if self._is_specification_unit(number.end):
             return self.keep_words(number.end + 1)
         if is_first and self._is_abbreviated_size(number):
             self.notes.append(self.tokens[number.end].text)
@@ -352,8 +352,12 @@ class LineScanner:
         """Return whether a number after a comma is a count: "red onions, 3" but not "drills 6, 8"."""
         return not self.factors and self.keys[self.pos].isdecimal() and not any(map(str.isdigit, self.words[-1].key))
 
-    def _is_brand(self, pos: int) -> bool:
-        return self.keys[pos] in lexicon.MODEL_BRANDS and self.peek(pos + 1)[:1].isdigit()
+    def _is_specification_unit(self, pos: int) -> bool:
+        """Return whether a word rates the product, as in "2 HP" and "2 To", unlike "2 HP 305" and "2 to go cups"."""
+        word = self.peek(pos)
+        following = self.peek(pos + 1)
+        is_brand = word in lexicon.MODEL_BRANDS and following[:1].isdigit()
+        return word in lexicon.SPECIFICATION_UNITS and not is_brand and (word, following) != ("to", "go")
 
     def _is_abbreviated_size(self, number: ParsedNumber) -> bool:
         """Return whether German "gr." or "kl." means large or small ("2 gr. Zwiebeln"), not grams ("200 gr.")."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import zip_longest
 
-from coopnode.common import units
+from coopnode.common import i18n, units
 from coopnode.modules.shopping.parser import quantities
 from coopnode.modules.shopping.parser.lexicon import BOXES, CURRENCIES
 
@@ -32,6 +32,8 @@ _SINGLE_LETTER_UNITS = {
 """Short units whose meaning depends on letter case: "2 c" is two cups, but "2 C" is a battery size."""
 MAX_TOKEN_CHARS = 40
 """Longer words are never quantities."""
+_MAX_FRENCH_TOKENS = 10
+"""How far a line is searched for a French word, which bounds parsing time."""
 _NUMBER = r"[0-9]+(?:[.,'’][0-9]+)*(?:[-\u2013/][0-9]+(?:[.,/][0-9]+)?)?[¼½¾⅐-⅞]?|[¼½¾⅐-⅞]"
 _LETTERS = r"[^\W\d_]+[²³]?"
 _TIMES_SIGN = r"[x×*]"
@@ -44,6 +46,8 @@ _WITH_UNIT = re.compile(rf"({_NUMBER})-?({_LETTERS})", re.IGNORECASE)
 _PRICE = re.compile(rf"(?:([€$£])({_NUMBER})|({_NUMBER})([€$£]))(?:,-)?(/\w+)?")
 _PIECES = re.compile(r"[0-9]+-(?:piece|pc|pcs)", re.IGNORECASE)  # The size of one set.
 _PACK = re.compile(r"([0-9]{1,4})(?:er|-?pack|-?pk|er-?\w+|-?pcs?-pack)", re.IGNORECASE)
+_POUNDS = re.compile(rf"(?:({_NUMBER})({_TIMES_SIGN}))?({_NUMBER})(#)")  # "10#", but not the gauge "#10"
+_FRENCH_OF = frozenset({"de", "d'", "du"})
 _PLURAL = re.compile(r"(?<=\w)\(\w{1,2}\)")  # "1 Prise(n)", "2 can(s)"
 _INCHES = re.compile(r"[^\"„“”]*[0-9¼-¾⅐-⅞]\"[.,;:!?]*")
 _ELISION = re.compile(r"([dl]['’])(\w.*)", re.IGNORECASE)
@@ -91,7 +95,15 @@ def tokenize(line: str) -> list[ListToken]:
         if token.text in _SINGLE_LETTER_UNITS and index and result[index - 1].key[-1].isnumeric():
             is_spoon = token.key == "c" and [part.key for part in result[index + 1 : index + 2]] in (["à"], ["a"], [])
             result[index] = token if is_spoon else replace(token, key=_SINGLE_LETTER_UNITS[token.text])
+        elif token.key == "#" and token.is_attached:
+            result[index] = replace(token, key="lb")
+        elif token.key == "cs" and not _is_french(result):  # A case, unless it is a "cuillère à soupe".
+            result[index] = replace(token, key="cases")
     return result
+
+
+def _is_french(tokens: list[ListToken]) -> bool:
+    return i18n.get_locale() == "fr" or any(token.key in _FRENCH_OF for token in tokens[:_MAX_FRENCH_TOKENS])
 
 
 def join_tokens(tokens: Iterable[ListToken]) -> str:
@@ -140,8 +152,8 @@ def _split_quantity(stem: str) -> tuple[str, ...]:
     if not any(map(str.isnumeric, stem)):
         part = _FRACTION_PREFIX.fullmatch(stem)
         return part.groups() if part and units.find_unit(part[2]) else ()
-    if price := _PRICE.fullmatch(stem):
-        return tuple(filter(None, price.groups()))
+    if parts := _PRICE.fullmatch(stem) or _POUNDS.fullmatch(stem):
+        return tuple(filter(None, parts.groups()))
     if multipack := _TIMES_AMOUNT.fullmatch(stem):
         return multipack.groups() if is_purchase_quantity(multipack[3], multipack[4]) else ()
     if times := _TIMES_AFTER.fullmatch(stem) or _TIMES_BEFORE.fullmatch(stem):
