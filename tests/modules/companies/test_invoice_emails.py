@@ -18,6 +18,7 @@ from coopnode.shop.notifications.channels import EmailChannel
 from tests.modules.companies.company_environment import ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.modules.trade_accounts.trade_environment import load_invoice_file, set_terms
 from tests.support.companies import ADDRESS
+from tests.support.email_text import get_text
 from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
 
@@ -81,3 +82,36 @@ def test_seller_cannot_have_other_files_sent(
     monkeypatch.undo()
     env.shop.send_event("anna", env.shop.buy(), "invoice")
     assert [to for to, _content in take_attachments(env)] == ["bert@example.org"]
+
+
+def take_billing_text(env: CompanyEnvironment) -> str:
+    """Return the text of the only email to the billing address."""
+    context = env.shop.net["bert"].context
+    messages = map(EmailChannel(context).build_email, context.write(take_due_emails, context, "https://bert.example"))
+    (text,) = (get_text(message) for message in messages if message["To"] == BILLING)
+    return text
+
+
+def test_email_states_what_is_left_to_pay(env: CompanyEnvironment) -> None:
+    env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
+    env.buy_flour(RITA, 4)
+    order = env.list_sales()[0]["id"]
+    env.shop.send_event("anna", order, "invoice")
+    assert "-00001: €10.00\nPurchase order number: PO-00001\nAmount due: €10.00\nDue date: " in take_billing_text(env)
+    env.shop.send_event("anna", order, "credit_note", lines=[[0, 1]])
+    assert "-00002: €2.50\nCredit for: INV-" in take_billing_text(env)
+    env.shop.send_event("anna", order, "payment_reminder")
+    assert "Amount due: €7.50" in take_billing_text(env)
+
+
+def test_monthly_invoice_is_announced_with_its_whole_total(env: CompanyEnvironment) -> None:
+    env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
+    env.act(suppliers.apply_to_sellers, env.user_ids[ADMIN], ["anna"])
+    set_terms(env.shop, ADDRESS.name, credit_limit="100", monthly_invoice=True)
+    env.buy_flour(RITA, 1)
+    env.buy_flour(RITA, 2)
+    for sale in env.list_sales():
+        env.shop.send_event("anna", sale["id"], "shipment")
+    env.shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer=ADDRESS.name)
+    text = take_billing_text(env)
+    assert ("-00001: €7.50\nDue date: " in text, "order" in text) == (True, False)

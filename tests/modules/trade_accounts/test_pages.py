@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from coopnode.common.i18n import to_date
 from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListCustomers, SetCustomerTerms
@@ -47,7 +49,10 @@ async def test_company_applies_gets_terms_and_buys_on_account(shop: RunningNode)
     assert "Complete your invoice settings" in parse_page(await admin.post_form(f"{path}/invoice"), 400).text
     await shop.node.execute(SetInvoiceSettings(**INVOICE_SETTINGS, exemption_reason="Small business"))
     assert (await admin.post_form(f"{path}/invoice")).status == 303
-    assert "-00001" in (await ada.page(f"{PATH}/suppliers")).text
+    html = (await ada.get(f"{PATH}/suppliers")).text
+    (invoice_path, order_path) = re.findall('href="(/order/[^"#]+)[#"]', html)
+    assert "Payment due by" in (await ada.page(invoice_path)).text
+    assert "Amount due" in (await ada.page(order_path)).text
 
     statuses = [(await admin.post_form(f"{path}/credit", amount="1", count="0")).status for _ in range(2)]
     terms = (await shop.node.execute(GetCustomer(application.customer))).terms
@@ -108,3 +113,16 @@ async def test_seller_adds_a_customer_and_enters_an_order_on_their_account(shop:
     today = to_date(shop.node.context.env.now_ms(), shop.node.context.config.zone)
     books = await shop.node.execute(GetBookReport(str(today.year)))
     assert {"card", "check"} <= {label for row in books.tables["payments"].rows for label in row.labels}
+
+
+async def test_overpayment_is_shown_as_a_refund(shop: RunningNode) -> None:
+    (ada, _rita) = await set_up_company(shop)
+    admin = await log_in_admin(shop)
+    await ada.submit(f"{PATH}/suppliers", sellers=shop.node.context.member_id.hex())
+    (application,) = (await shop.node.execute(ListCustomers())).accounts
+    await admin.post_form(f"/admin/customers/{application.customer}", status="approved", **TERMS)
+    await ada.post("/cart/checkout", await open_checkout(ada))
+    (order,) = (await shop.node.execute(ListOrders())).orders
+    await shop.node.execute(SubmitOrderAction(order.id, "confirm_payment", {"amount_minor": 90_000}, side="seller"))
+    text = (await ada.page(f"{PATH}/suppliers")).text
+    assert ("Refund due €8" in text, "Unpaid orders" in text) == (True, False)

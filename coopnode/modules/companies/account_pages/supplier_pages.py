@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from urllib.parse import quote
 
 from aiohttp import web
 
 from coopnode.common.schemas import Json
 from coopnode.common.text import split_entries
-from coopnode.modules.companies import suppliers, users
+from coopnode.modules.companies import service, suppliers, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.accounts import is_taken_elsewhere
@@ -19,10 +20,14 @@ from coopnode.modules.trade_accounts.price_lists import contracts, operations
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.headers import download_response
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.pages.session import BuyerAuth
 from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments.status import OPEN_STATUSES, list_open_invoices
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.flash import ACCOUNT_SAVED, flash
 from coopnode.shop.site.redirects import see_other
@@ -45,6 +50,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         taken = {row.seller.hex() for row in rows if is_taken_elsewhere(context, row)}
         return {
             "accounts": own,
+            "invoice_orders": _find_invoice_orders(tx, context, access.company.account_id),
             "elsewhere": [
                 (view.seller_name, view.candidate == context.member_id.hex(), view.seller in taken)
                 for view in accounts
@@ -73,6 +79,23 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     yield page.route
     yield page.form_route("/move", confirm_move, fresh=True)
     yield page.form_route("", apply)
+
+
+def _find_invoice_orders(tx: Transaction, context: NodeContext, account_id: int) -> dict[tuple[str, str], list[Json]]:
+    """Return the orders on this site that each open invoice is for, by the seller's hex ID and the invoice number."""
+    orders: dict[tuple[str, str], list[Json]] = {}
+    for purchase in reversed(tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.ORDERED)):
+        for row in tx.table(OrderTable).list_by_cart(purchase.cart_id):
+            if row.payment_status not in OPEN_STATUSES or not (token := service.get_access_token(context, purchase)):
+                continue
+            for invoice, _open_minor in list_open_invoices(load_order(tx, row.thread_id)):
+                order = {
+                    "label": purchase.purchase_order_number or row.number,
+                    "path": f"/order/{token}#{row.thread_id.hex()}",
+                    "invoice_path": f"/order/{token}/{row.thread_id.hex()}/invoice/{quote(invoice.number, safe='')}",
+                }
+                orders.setdefault((row.member_id.hex(), invoice.number), []).append(order)
+    return orders
 
 
 def create_price_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
