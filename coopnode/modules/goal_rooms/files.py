@@ -11,7 +11,7 @@ import re
 import unicodedata
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.modules.goal_rooms import parsing, seats, service
+from coopnode.modules.goal_rooms import parsing, seats, service, unanswered_rooms
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -22,12 +22,14 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto import encryption
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms.changes import FILE
-from coopnode.protocol.goal_rooms.models import GoalRoom
+from coopnode.protocol.goal_rooms.models import GoalRoom, is_visitor_party
 from coopnode.protocol.limits import MAX_FILE_BYTES, MAX_FILE_PART_BYTES, MAX_NAME_BYTES, MIB
 from coopnode.protocol.messaging.messages import get_party_seat, make_party_id
 
 MAX_ROOM_PARTS = 400
 """Parts of one room that this node stores: up to 200 MiB."""
+MAX_GUEST_FILE_BYTES = 50 * MIB
+"""What all guests together can ever attach to a room. Deleted files count, because they stay in backups for weeks."""
 _SIGNATURES = {
     "pdf": (b"%PDF-",),
     "png": (b"\x89PNG",),
@@ -64,6 +66,9 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     mailbox = MessageBox(tx, context)
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     name = check_file(request.name, request.content)
+    party = seats.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
+    if is_visitor_party(party):
+        _check_guest_file(loaded.room, len(request.content))
     secret = context.env.random_bytes(encryption.KEY_BYTES)
     ciphertext = encryption.encrypt_content(request.content, loaded.room_id, secret)
     parts = [
@@ -74,11 +79,21 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     part_ids = [hashlib.sha256(part).digest() for part in parts]
     for part_id, part in zip(part_ids, parts, strict=True):
         tx.table(GoalRoomTable).add_file_part(loaded.room_id, part_id, part)
-    party = seats.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
     actor = RoomActor(mailbox, loaded.room, party)
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
     service.append_entry(mailbox, loaded, change, seat=get_party_seat(party))
     return RoomReference(loaded.room_id.hex())
+
+
+def _check_guest_file(room: GoalRoom, size: int) -> None:
+    if not unanswered_rooms.is_answered(room):
+        raise InvalidInputError("You can attach files once a seller has answered.")
+    attached = (item for item in room.items.values() if item.kind == FILE and is_visitor_party(item.author))
+    if size + sum(item.get("size") for item in attached) > MAX_GUEST_FILE_BYTES:
+        raise InvalidInputError(
+            "Guests can attach {limit} MB to a room in all. Share a link to this file instead.",
+            limit=MAX_GUEST_FILE_BYTES // MIB,
+        )
 
 
 def get_file(tx: Transaction, context: NodeContext, request: GetRoomFile) -> RoomFile:

@@ -27,6 +27,7 @@ from coopnode.modules.goal_rooms import (
     seats,
     service,
     testimonial_operations,
+    unanswered_rooms,
     views,
 )
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
@@ -202,6 +203,7 @@ def build_room_context(
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),
         "is_public": bool(context.config.public_url),
+        "can_attach": seat == MEMBER_SEAT or unanswered_rooms.is_answered(loaded.room),
         "file_types": files.EXTENSIONS,
         "max_file_mb": MAX_FILE_BYTES // MIB,
         "testimonial_candidates": testimonial_operations.list_testimonial_candidates(context, catalog, loaded, viewer),

@@ -15,7 +15,6 @@ MAX_ROOM_ACTIONS_PER_MINUTE = 30
 """Limit per guest. This node signs each action and sends it to all participants."""
 INVITATIONS_PER_DAY = Quota(total=150, per_client=20)
 """New rooms and later invitations. One network's half stays below what a member accepts from this node in a day."""
-FILES_PER_HOUR = Quota(total=60, per_client=10)
 
 
 class GuestRoomLimits:
@@ -26,7 +25,6 @@ class GuestRoomLimits:
         exceeded = Message("Too many requests. Try again later.")
         disabled = Message("Guests cannot start projects on this site. Try another member's site.")
         self.invitations = GuestQuota(node, exceeded, disabled=disabled, quota=INVITATIONS_PER_DAY, window_ms=DAY_MS)
-        self.files = GuestQuota(node, exceeded, disabled=disabled, quota=FILES_PER_HOUR)
         self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:

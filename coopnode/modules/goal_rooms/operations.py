@@ -24,6 +24,7 @@ from coopnode.modules.goal_rooms import (
     seats,
     service,
     testimonial_operations,
+    unanswered_rooms,
     views,
 )
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
@@ -156,6 +157,7 @@ def perform_room_action(
     mailbox = MessageBox(tx, context)
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     lead = messages.make_party_id(context.member_id, request.seat)
+    unanswered_rooms.check_size(loaded, lead)
     user = normalize_username(request.user)
     if user and tx.table(UserTable).find(user) is None:
         raise InvalidInputError("There is no user named '{name}'.", name=truncate_input(user))
@@ -178,8 +180,11 @@ def perform_room_action(
 def invite_participant(tx: Transaction, context: NodeContext, request: schemas.InviteToRoom) -> schemas.RoomInvitation:
     """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
     mailbox = MessageBox(tx, context)
-    loaded, token, seat = _invite(mailbox, service.resolve_room(tx, context, request.room, request.seat), request)
-    view = views.serialize_room(tx, context, loaded.room, messages.make_party_id(context.member_id, request.seat))
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    inviter = messages.make_party_id(context.member_id, request.seat)
+    unanswered_rooms.check_size(loaded, inviter)
+    loaded, token, seat = _invite(mailbox, loaded, request)
+    view = views.serialize_room(tx, context, loaded.room, inviter)
     return schemas.RoomInvitation(**structs.asdict(view), access_token=token, seat=seat)
 
 

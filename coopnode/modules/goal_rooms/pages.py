@@ -18,7 +18,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import account_orders, confirmations, forms, guests, operations, seats, service
+from coopnode.modules.goal_rooms import account_orders, confirmations, forms, guests, operations, seats
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
@@ -30,7 +30,6 @@ from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.shop.buyers.guests import retention
 from coopnode.shop.buyers.pages.session import BuyerAuth
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
@@ -178,11 +177,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         try:
             limits.check_action_limit(guest)
             name, content = await forms.read_upload(request)
-            loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
-            # Anyone can open a room as a guest, and files take disk space.
-            is_guests_room = is_guest_party(loaded.causal_order.order[0].author)
-            async with limits.files.acquire(request) if is_guests_room else nullcontext():
-                await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
+            await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
         except NodeError as error:
             return await render_room(request, guest, {}, translate_message(error), error.status)
         return mark_no_store(forms.redirect_to_result(_get_room_path(request), "messages"))

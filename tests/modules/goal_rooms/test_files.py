@@ -7,11 +7,13 @@ import random
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.modules.goal_rooms import files
+from coopnode.modules.goal_rooms import files, unanswered_rooms
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from tests.modules.goal_rooms.room_environment import RoomEnvironment
+from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.quick
 
@@ -61,6 +63,58 @@ def test_file_that_another_node_did_not_check_is_not_handed_out(
         room_env.write_changes("solar", room, {"type": "upsert", "kind": "file", "key": item_key, "set": fields})
         with pytest.raises(NodeError, match=message):
             download(room_env, "bakery", room)
+
+
+def attach_as_guest(room_env: RoomEnvironment, room: str, seat: int = 1) -> None:
+    room_env.post.execute("bakery", rpc(AttachRoomFile), room=room, name="plan.pdf", content=CONTENT, seat=seat)
+
+
+async def test_strangers_attach_files_only_once_a_member_has_answered(room_env: RoomEnvironment) -> None:
+    fields = {"title": "Rye", "name": "Gil", "goal": {"goal": "Bake"}, "invite": ["solar", "heat", "expert"]}
+    opened = room_env.post.execute("bakery", create_guest_room, **fields)
+    room = opened["room"]
+    colleague = room_env.invite("bakery", room, guest="Ida", seat=1)["seat"]
+    room_env.perform("heat", room, "decline", {"reason": "Spam"})
+    room_env.perform("expert", room, "leave")
+    for seat in (1, colleague):
+        with pytest.raises(InvalidInputError, match="once a seller has answered"):
+            attach_as_guest(room_env, room, seat)
+    async with serve_member(room_env.net, "bakery") as node:
+        page = parse_page(await node.get(f"/room/{opened['access_token']}?tab=messages"))
+    assert "You can attach files once a seller has answered." in page.text
+    assert "Attach file" not in page.text
+
+
+@pytest.mark.parametrize("is_prospect", [False, True])
+def test_deleting_files_gives_guests_no_more_space(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch, is_prospect: bool
+) -> None:
+    monkeypatch.setattr(files, "MAX_GUEST_FILE_BYTES", len(CONTENT))
+    if is_prospect:
+        room = room_env.open_room("bakery", prospect="Gil")
+    else:
+        room = room_env.post.execute("bakery", create_guest_room, title="Rye", name="Gil", invite=["bakery"])["room"]
+        room_env.perform("bakery", room, "comment", {"text": "Send us your plan."})
+    colleague = room_env.invite("bakery", room, guest="Ida", seat=1)["seat"]
+    attach_as_guest(room_env, room)
+    room_env.perform("bakery", room, "remove_item", {"key": "plan"}, seat=1)
+    for seat in (1, colleague):
+        with pytest.raises(InvalidInputError, match="Share a link"):
+            attach_as_guest(room_env, room, seat)
+    room_env.post.execute("bakery", rpc(AttachRoomFile), room=room, name="plan.pdf", content=CONTENT)
+
+
+def test_strangers_cannot_fill_a_room_with_text_instead(room_env: RoomEnvironment) -> None:
+    room = room_env.post.execute("bakery", create_guest_room, title="Rye", name="Gil", invite=["solar"])["room"]
+    message = {"text": "x" * 4_000}
+    for _ in range(unanswered_rooms.MAX_UNANSWERED_BYTES // 4_000):
+        room_env.perform("bakery", room, "comment", message, seat=1)
+    with pytest.raises(InvalidInputError, match="once a seller has answered"):
+        room_env.perform("bakery", room, "comment", message, seat=1)
+    with pytest.raises(InvalidInputError, match="once a seller has answered"):
+        room_env.invite("bakery", room, guest="Ida", seat=1)
+    room_env.perform("solar", room, "comment", {"text": "Go on."})
+    room_env.perform("bakery", room, "comment", message, seat=1)
 
 
 def test_hostile_files_are_rejected() -> None:
