@@ -14,7 +14,7 @@ from coopnode.shop.buyers.guest_quota import GuestQuota
 MAX_ROOM_ACTIONS_PER_MINUTE = 30
 """Limit per guest. This node signs each action and sends it to all participants."""
 INVITATIONS_PER_DAY = Quota(total=150, per_client=20)
-"""New rooms and later invitations. One network's half stays below what a member accepts from this node in a day."""
+"""New rooms and later invitations. The total stays below what a member accepts from this node in a day."""
 
 
 class GuestRoomLimits:

@@ -263,8 +263,10 @@ def _ingest_entries(tx: Transaction, context: NodeContext, room_id: bytes, messa
             room_entry, is_new = result
             stored_ids.append(room_entry.entry_id)
             new_ids += [room_entry.entry_id] if is_new else []
-    if new_ids:
+    if new_ids and not tx.table(GoalRoomTable).has_room(room_id):
         tx.table(GoalRoomTable).add_room(room_id, context.env.now_ms())
+        if message.member_id != context.member_id:
+            tx.table(GoalRoomTable).record_first_sender(room_id, message.member_id)
     # Our own messages are returned by their recipient.
     peer = next(iter(message.recipients)) if message.member_id == context.member_id else message.author
     tx.table(GoalRoomTable).mark_delivered(room_id, get_party_member_id(peer), stored_ids)

@@ -32,8 +32,8 @@ MAX_ROOM_BYTES = 256 * KIB * KIB
 """A room of this size accepts no more entries from others."""
 MAX_ROOTLESS_BYTES = 16 * KIB * KIB
 """Limit for a room whose first entry is missing, so that its participants are unknown."""
-MAX_NEW_ROOMS_PER_DAY = 100
-"""Maximum number of new rooms accepted from one member per day."""
+MAX_NEW_ROOMS_PER_DAY = 200
+"""New rooms accepted from one member per day. Their guests can open fewer, so that some are left for their own."""
 MAX_WORK_PER_HOUR = 1_000_000
 """Room changes that one sender may make this node process per hour: about 30 seconds of work."""
 _work_by_member: dict[tuple[bytes, bytes], tuple[int, int]] = {}
@@ -133,7 +133,7 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
     if sender == own_id or "entries" not in message.body:
         return
     if not rooms.has_room(room_id):
-        if rooms.count_rooms_with_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
+        if rooms.count_rooms_from_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
             raise ProtocolError(RejectionReason.QUOTA, "daily limit of new rooms from this sender reached")
         return
     count, size = rooms.get_size(room_id)

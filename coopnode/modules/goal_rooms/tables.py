@@ -133,11 +133,15 @@ class GoalRoomTable(FeatureTable):
         """Return the summaries of a participant's goal rooms, most recently changed first."""
         return self._select(RoomSummaryRow, "WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
 
-    def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
-        """Count the goal rooms shared with a member's node. Only rooms first seen since *since_ms* are counted."""
+    def record_first_sender(self, room_id: bytes, member_id: bytes) -> None:
+        """Record who brought a room to this node. It is stored as a delivery with the room's ID for an entry's."""
+        self.mark_delivered(room_id, member_id, [room_id])
+
+    def count_rooms_from_member(self, since_ms: int, member_id: bytes) -> int:
+        """Count the goal rooms that a member's node has brought to this one since *since_ms*."""
         return self._get_int(
-            "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
-            " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
+            "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS (SELECT 1 FROM room_deliveries"
+            " WHERE room_deliveries.room = rooms.room AND member_id = ? AND entry_id = rooms.room)",
             (since_ms, member_id),
         )
 

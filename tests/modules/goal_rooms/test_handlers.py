@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.goal_rooms import MODULE, incoming_entry_limits
+from coopnode.modules.goal_rooms import MODULE, guest_limits, incoming_entry_limits
 from coopnode.modules.goal_rooms import handlers as room_handlers
 from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
@@ -464,6 +464,20 @@ def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkey
     room_env.net.clock.tick(25 * 60)
     room_env.converge()
     assert len(room_env.net.run_operation("solar", rpc(ListRooms))["rooms"]) == 6
+
+
+def test_guests_cannot_use_up_their_hosts_new_rooms() -> None:
+    assert guest_limits.INVITATIONS_PER_DAY.total < incoming_entry_limits.MAX_NEW_ROOMS_PER_DAY
+
+
+@pytest.mark.parametrize("opener", ["solar", "heat"])
+def test_rooms_that_others_open_do_not_count_against_a_member(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch, opener: str
+) -> None:
+    monkeypatch.setattr(incoming_entry_limits, "MAX_NEW_ROOMS_PER_DAY", 1)
+    room = room_env.open_room(opener, *sorted({"bakery", "solar"} - {opener}))
+    room_env.perform("bakery", room, "comment", {"text": "No, thanks."})
+    assert get_chat(room_env, "solar", room_env.open_room("bakery", "solar")) == []
 
 
 def test_room_without_its_first_entry_has_a_size_limit(
