@@ -387,6 +387,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "",
             "modules/goal_rooms/test_files.py::test_hostile_files_are_rejected",
         ),
+        (
+            "if not unanswered_rooms.is_answered(room):",
+            "if False:",
+            "modules/goal_rooms/test_files.py::test_strangers_attach_files_only_once_a_member_has_answered",
+        ),
     ),
     *_in_file(
         "coopnode/modules/goal_rooms/service.py",
