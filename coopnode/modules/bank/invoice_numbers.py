@@ -59,12 +59,16 @@ class InvoiceIndex:
             OrderFilter(OrderSide.SELLER.value, payment_statuses=write_offs.CLAIMED_STATUSES), _ALL_ROWS
         )
 
-    def search(self, text: str) -> list[IssuedInvoiceRow]:
-        """Return the invoices that a text names. A part of a longer run of digits does not count."""
+    def search(self, text: str, *, is_debit: bool = False) -> list[IssuedInvoiceRow]:
+        """Return the invoices that a text names. A part of a longer run of digits does not count.
+
+        A debit pays out credit notes, so they count too. A credit names them only as something that it deducts.
+        """
         text = _BILL_NUMBER.sub(" X ", text) if self.bills.search(text) else text
         parts = re.findall("[A-Z]+|[0-9]+", text.upper()) if self._documents else []
         keys = (key for start in range(len(parts)) for key in accumulate(parts[start : start + _MAX_NUMBER_PARTS]))
-        return list({row: None for key in keys for row in self._documents.get(key, ()) if row.kind == "invoice"})
+        rows = (row for key in keys for row in self._documents.get(key, ()))
+        return list(dict.fromkeys(row for row in rows if is_debit or row.kind == "invoice"))
 
     def search_order_numbers(self, text: str) -> list[OrderRow]:
         """Return the sales whose order numbers are in a text, with or without the hyphen."""

@@ -99,7 +99,7 @@ def _store_series(
         if invoices.purchases.search(_build_row(statement, entry)):
             return True
         # Suppliers use the same numbers, but a refund is at most the total.
-        if any(invoice.total_minor >= -entry.amount_minor for invoice in invoices.search(entry.text)):
+        if sum(document.total_minor for document in invoices.search(entry.text, is_debit=True)) >= -entry.amount_minor:
             return True
         # An order's total falls with each return, so the limit is what was paid.
         sales = invoices.search_order_numbers(entry.text)
@@ -133,7 +133,7 @@ def _store_series(
             reason = ReviewReason.BATCH
         elif (
             find_sales(tx, row.remittance)
-            or invoices.search(row.remittance)
+            or invoices.search(row.remittance, is_debit=row.amount_minor < 0)
             or invoices.bills.search(row.remittance)
             or invoices.purchases.search(row)
         ):
@@ -159,7 +159,8 @@ def record_transaction(
             for thread_id in find_sales(mailbox.tx, row.remittance)
         }
         due = _list_amounts_due(orders)
-        owed = {} if sum(due.values()) == row.amount_minor else invoices.get_owed(invoices.search(row.remittance))
+        documents = invoices.search(row.remittance, is_debit=row.amount_minor < 0)
+        owed = {} if sum(due.values()) == row.amount_minor else invoices.get_owed(documents)
         if owed.keys() - orders.keys():
             orders |= {thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id) for thread_id in owed}
             shares = _recall_allocations(row, orders) or _plan_by_invoice(row, orders, due | owed, invoices)

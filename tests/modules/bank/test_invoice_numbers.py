@@ -212,6 +212,28 @@ def test_refund_that_is_due_is_recorded_by_its_invoice_number(shop: OrderEnviron
     assert get_state(shop, order) == PAID
 
 
+def credit_flour(shop: OrderEnvironment) -> tuple[str, str]:
+    """Return a paid order and the number of its credit note for 1.50 EUR."""
+    order = shop.buy()
+    invoice(shop, order)
+    shop.send_event("anna", order, "confirm_payment")
+    amend(shop, order, discount_minor=150)
+    return order, shop.send_event("anna", order, "credit_note")["credit_notes"][-1]["number"]
+
+
+def test_refund_is_recorded_by_its_credit_note_number(shop: OrderEnvironment) -> None:
+    order, number = credit_flour(shop)
+    entries = (-150, f"Refund {number}"), (-151, f"Supplier {number}")
+    assert import_files(shop, bank_csv(*entries)) == {"matched": 1, "outcomes": ["refunded"], "unrelated": 1}
+    assert get_state(shop, order) == PAID
+
+
+def test_other_debits_for_credit_notes_are_reviewed(shop: OrderEnvironment) -> None:
+    (_, first), (_, second), (refunded, third) = (credit_flour(shop) for _ in range(3))
+    shop.send_event("anna", refunded, "refund")
+    assert import_files(shop, bank_csv((-100, first), (-300, f"{first} {second}"), (-150, third))) == {"review": 3}
+
+
 @pytest.mark.parametrize(("paid_minor", "is_warned"), [(935, True), (936, False)])
 def test_discount_for_exactly_the_tax_has_a_warning(shop: OrderEnvironment, paid_minor: int, is_warned: bool) -> None:
     import_files(shop, to_camt((paid_minor, invoice(shop, shop.buy(("flour", 4))))))
