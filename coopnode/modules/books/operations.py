@@ -27,7 +27,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.settings import load_invoice_settings
-from coopnode.shop.ledger import accounts, datev, exports
+from coopnode.shop.ledger import accounts, clearing, datev, exports
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import AccountMapping, load_mapping, save_mapping
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end, parse_date_range
@@ -251,7 +251,7 @@ def _belongs_to_purchases(entry: LedgerEntry) -> bool:
 
 
 def _select_entries(books: _Books, request: schemas.ExportBooks) -> list[LedgerEntry]:
-    entries = books.entries
+    entries = clearing.apply_payments(books.entries)
     if request.format == "purchases":
         entries = books.earlier_purchases + [entry for entry in entries if not entry.is_carried_over]
         entries = list(filter(_belongs_to_purchases, entries))

@@ -133,7 +133,7 @@ def _iter_rows(export: LedgerExport, chart: str, currency: str) -> Iterator[list
     sums = Counter[tuple[str, ...]]()
     latest = {}
     for entry, debit, credit, amount_minor in pairs:
-        key = f"{entry.day:%m} {entry.is_purchase} {entry.party} {entry.number or entry.id}"
+        key = f"{entry.day:%m} {entry.is_purchase} {entry.party} {entry.number or (entry.id, entry.invoice)}"
         latest[key] = entry
         eu_fields = ('""', "") if credit == Account.ROUNDING else _get_eu_fields(entry)
         sums[key, numbers[debit], numbers[credit], *eu_fields] += amount_minor

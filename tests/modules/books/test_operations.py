@@ -279,7 +279,7 @@ def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnviron
     assert header[10:16] == ["1001", "7", "20270101", "4", "20270301", "20270331"]
     assert {len(row) for row in rows} == {125}
     assert [";".join(row[:14]) for row in rows[1:]] == [
-        '34,50;"S";;;;;1000;10000;;0103;"2027-00001";;;"2027-00001"',
+        '34,50;"S";;;;;1000;10000;;0103;"INV-27-00001";;;"2027-00001"',
         '10,70;"S";;;;;10000;8300;;0103;"INV-27-00001";;;"Mül ler"',
         '23,80;"S";;;;;10000;8400;;0103;"INV-27-00001";;;"Mül ler"',
     ]
