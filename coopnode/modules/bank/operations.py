@@ -208,13 +208,17 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
     payment = short_payments.find_short_payment(tx, context, row, InvoiceIndex(mailbox))
     if payment and payment.offsets and not payment.discounts:
         raise InvalidInputError("You owe this customer a refund. Offset that first.")
-    if not (discounts := payment.discounts if payment else {}):
+    if payment and payment.is_small and any(claim.is_shared for claim in payment.claims.values()):
+        raise InvalidInputError(
+            "A discount would also cover goods that are billed later. Assign it, and settle the order's last payment."
+        )
+    if not payment or not (discounts := payment.discounts):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."
         )
     _check_unchanged(sum(discounts.values()), request.expected_minor)
     for thread_id, discount_minor in discounts.items():
-        short_payments.settle_sale(mailbox, row, thread_id, discount_minor)
+        short_payments.settle_sale(mailbox, row, thread_id, payment.claims[thread_id], discount_minor)
     return _finish(mailbox, row.id)
 
 

@@ -159,6 +159,62 @@ def test_short_payment_is_settled_with_a_credit_note(shop: OrderEnvironment, sta
     assert get_state(shop, order) == PAID
 
 
+def read_credit_note(shop: OrderEnvironment, order: str) -> tuple[str | None, str | None]:
+    note = ElementTree.fromstring(load_invoice_file(shop, "anna", order, "credit-note"))
+    return note.findtext(".//{*}PayableAmount"), note.findtext("{*}TaxTotal/{*}TaxAmount")
+
+
+@pytest.mark.parametrize("story", ["by_number", "by_reference", "both_invoiced"])
+def test_cash_discount_is_for_the_goods_of_the_paid_invoice(shop: OrderEnvironment, story: str) -> None:
+    set_terms(shop, credit_limit="1000")
+    order, reference = buy(shop, ("flour", 8), ("salt", 10))
+    first = invoice(shop, order, lines=[[0, 8]])
+    second = invoice(shop, order) if story == "both_invoiced" else ""
+    import_files(shop, to_camt((1_900, reference if story == "by_reference" else first)))
+    (transaction,) = list_transactions(shop, "matched" if story == "by_reference" else "review")
+    decide(shop, SettleBankTransaction, transaction, expected_minor=100)
+    with pytest.raises(InvalidInputError, match="not a small short payment"):
+        decide(shop, SettleBankTransaction, transaction)
+    assert (read_credit_note(shop, order), get_state(shop, order)[1]) == (("1.00", "0.07"), 1_000)
+    import_files(shop, to_camt((950, second or invoice(shop, order))))
+    decide(shop, SettleBankTransaction, list_transactions(shop)[0], expected_minor=50)
+    assert (read_credit_note(shop, order), get_state(shop, order)) == (("0.50", "0.08"), PAID)
+
+
+def test_cash_discounts_on_a_divided_line_are_granted_with_its_last_payment(shop: OrderEnvironment) -> None:
+    set_terms(shop, credit_limit="1000")
+    order = shop.buy(("flour", 8))
+    import_files(shop, to_camt((980, invoice(shop, order, lines=[[0, 4]]))))
+    with pytest.raises(InvalidInputError, match="settle the order's last payment"):
+        decide(shop, SettleBankTransaction, list_transactions(shop)[0])
+    assign(shop, list_transactions(shop)[0], order)
+    import_files(shop, to_camt((980, invoice(shop, order))))
+    decide(shop, SettleBankTransaction, list_transactions(shop)[0], expected_minor=40)
+    assert get_state(shop, order) == PAID
+
+
+def test_goods_that_are_not_invoiced_yet_are_no_shortfall(shop: OrderEnvironment) -> None:
+    set_terms(shop, credit_limit="1000")
+    order, reference = buy(shop, ("flour", 8), ("salt", 1))
+    invoice(shop, order, lines=[[0, 8]])
+    import_files(shop, to_camt((2_000, reference)))
+    assert list_transactions(shop, "matched")[0]["shortfall"] is None
+
+
+def test_cash_discount_on_a_monthly_invoice_spares_a_later_delivery(shop: OrderEnvironment) -> None:
+    set_terms(shop, credit_limit="100", monthly_invoice=True)
+    (whole,) = ship_orders(shop, [("flour", 2)])
+    divided = shop.buy(("flour", 4), ("salt", 5))
+    shop.send_event("anna", divided, "shipment", lines=[[0, 4]])
+    shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
+    reference = ElementTree.fromstring(load_invoice_file(shop, "anna", whole)).findtext(".//{*}PaymentID", "")
+    shop.send_event("anna", divided, "shipment")
+    shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
+    import_files(shop, to_camt((1_470, reference)))
+    decide(shop, SettleBankTransaction, list_transactions(shop, "matched")[0], expected_minor=30)
+    assert (get_state(shop, whole), get_state(shop, divided)[1]) == (PAID, 500)
+
+
 def owe_refund(shop: OrderEnvironment, overpaid_minor: int) -> str:
     order = shop.buy(("flour", 1))
     shop.send_event("anna", order, "confirm_payment", amount_minor=250 + overpaid_minor)

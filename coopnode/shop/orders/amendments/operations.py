@@ -55,15 +55,13 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges, booked_ms: int | None = None) -> None:
-    """Like `amend_order`, as part of another action. *booked_ms* gives it an earlier date in the books."""
+def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges) -> None:
+    """Like `amend_order`, as part of another action."""
     tx = mailbox.tx
     context = mailbox.context
     order = recording.load_sale(tx, context, thread_id)
     seller_automation.require_recovered(mailbox, thread_id)
     body = _draft_event(mailbox, thread_id, order, changes)
-    if booked_ms is not None:
-        body["booked_ms"] = booked_ms
     recording.send_seller_event(mailbox, order, body)
     if order.pending_amendment and _is_weighing(order, changes):
         # By the order's rules, any amendment ends the pending one.
@@ -77,6 +75,18 @@ def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges,
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": amended.pending_amendment.message_id.hex()}
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
+
+
+def send_discount(mailbox: MessageBox, thread_id: bytes, amount_minor: int, *skus: str, booked_ms: int) -> None:
+    """Take an amount off a sale or only off *skus*, with an earlier date in the books. Raises InvalidInputError."""
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
+    seller_automation.require_recovered(mailbox, thread_id)
+    limit_minor = drafts.get_goods_minor(order, *skus) if skus else drafts.get_max_discount_minor(order)
+    _check_discount(order, amount_minor, limit_minor)
+    draft = drafts.discount_goods(order, amount_minor, "", *skus) if skus else drafts.add_discount(order, amount_minor)
+    body = drafts.build_event(order, draft)
+    assert body is not None, "the amount is above zero"
+    recording.send_seller_event(mailbox, order, {**body, "booked_ms": booked_ms})
 
 
 def offer_substitute(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges, *, keep_selling: bool) -> None:
@@ -226,12 +236,15 @@ def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
         goods_minor = drafts.get_goods_minor(draft, sku, is_before_tax=is_before_tax)
         if amount_minor := round_half_up(Fraction(goods_minor * changes.discount_bp, BP_SCALE)):
             return drafts.discount_goods(draft, amount_minor, changes.reason.strip(), sku, is_before_tax=is_before_tax)
-    limit_minor = drafts.get_max_discount_minor(draft, sku)
+    _check_discount(draft, amount_minor, drafts.get_max_discount_minor(draft, sku))
+    return drafts.add_discount(draft, amount_minor, changes.reason.strip(), sku)
+
+
+def _check_discount(order: OrderState, amount_minor: int, limit_minor: int) -> None:
     if not 0 < amount_minor <= limit_minor:
         raise InvalidInputError(
-            "Enter an amount above zero and up to {limit}.", limit=format_money(limit_minor, draft.currency)
+            "Enter an amount above zero and up to {limit}.", limit=format_money(limit_minor, order.currency)
         )
-    return drafts.add_discount(draft, amount_minor, changes.reason.strip(), sku)
 
 
 OPERATIONS = (query(PreviewAmendment, preview_amendment), mutation(AmendOrder, amend_order))
