@@ -12,6 +12,7 @@ placed before or after a count.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from enum import StrEnum
 
@@ -123,18 +124,22 @@ def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_
         InvalidInputError: The result depends on a movement that the sender has sent since then without a time.
     """
     total_milli = 0
+    # By time of arrival. The rows of one request are taken together, since an order or a cancellation changes the
+    # quantity and the committed goods by opposite amounts, and leaves the shelf as it is.
+    doubtful_milli = Counter[int]()
     for row in tx.stock_movements.list_since(sku, at_ms):
         if_earlier_milli = -row.committed_milli if is_shelf_count else 0
         # A count that is sent again still precedes what followed it the first time.
-        is_doubtful = not row.occurred_at_ms and row.author == sender != "" and row.counted_at_ms != at_ms
-        if is_doubtful and if_earlier_milli != row.delta_milli:
-            raise InvalidInputError(
-                "After this count of '{sku}' was taken, you sent a change without a time, which it may or may not "
-                "include. Send changes with their time too, and now a new count.",
-                sku=sku,
-                code="undated_change",
-            )
+        if not row.occurred_at_ms and row.author == sender != "" and row.counted_at_ms != at_ms:
+            doubtful_milli[row.at_ms] += row.delta_milli - if_earlier_milli
         total_milli += if_earlier_milli if 0 < row.occurred_at_ms <= at_ms else row.delta_milli
+    if any(doubtful_milli.values()):
+        raise InvalidInputError(
+            "After this count of '{sku}' was taken, you sent a change without a time, which it may or may not "
+            "include. Send changes with their time too, and now a new count.",
+            sku=sku,
+            code="undated_change",
+        )
     return total_milli
 
 

@@ -36,6 +36,7 @@ def track_goods(
     the block must find in stock. *sender* is as in `stock_ledger`.
     """
     author = sender or get_author()
+    started_ms = context.env.now_ms()
     seq = tx.messages.get_last_seq()
     latest = {sku: tx.stock_movements.list_latest(sku, 1) for sku in needed}
     counts = [row for sku in needed if at_ms and (row := stock_ledger.find_later_count(tx, sku, at_ms, sender))]
@@ -49,7 +50,7 @@ def track_goods(
             yield
         finally:
             _counted_later.reset(token)
-        committed = _record_committed(tx, context, seq, author)
+        committed = _record_committed(tx, context, seq, started_ms, author)
         for row in counts:
             if row.sku in before:
                 free_milli = before[row.sku] - (committed[row.sku] if row.is_shelf_count else 0)
@@ -84,7 +85,7 @@ def resolve_shipping_time(context: NodeContext, shipped_ms: int) -> int | None:
     return shipped_ms
 
 
-def _record_committed(tx: Transaction, context: NodeContext, seq: int, author: str) -> Counter[str]:
+def _record_committed(tx: Transaction, context: NodeContext, seq: int, started_ms: int, author: str) -> Counter[str]:
     """Record and return by how much the messages after *seq* have raised the goods that are sold but not packed."""
     committed = Counter[str]()
     for thread_id in tx.table(OrderTable).list_sales_with_messages_after(seq):
@@ -97,7 +98,9 @@ def _record_committed(tx: Transaction, context: NodeContext, seq: int, author: s
         if milli:
             quantity_milli = stock_ledger.load_quantity(tx, context, sku)
             edit = StockEdit(sku, quantity_milli, quantity_milli, cause, committed_milli=milli)
-            stock_ledger.record_edits(tx, [edit], context.env.now_ms())
+            # The same time as the request's own movement, if it has one: see `sum_changes_since`.
+            at_ms = max([started_ms, *(row.at_ms for row in tx.stock_movements.list_latest(sku, 1))])
+            stock_ledger.record_edits(tx, [edit], at_ms)
     return committed
 
 
