@@ -227,6 +227,9 @@ def _find_document(
             return order, kind, number, None
         number = ""
     documents = builder.list_documents(order)
+    if kind is DocumentKind.INVOICE and (kind, number) not in documents:
+        # Invoices and credit notes share one sequence, so a number needs no kind.
+        kind = DocumentKind.CREDIT_NOTE if (DocumentKind.CREDIT_NOTE, number) in documents else kind
     numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]
     if not numbers:
         for issued in archive.list_ignored(tx, order):

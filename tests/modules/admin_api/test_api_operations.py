@@ -265,6 +265,7 @@ async def test_order_goes_from_acceptance_to_refund_and_credit_note(market: Orde
         assert await read_all_pages(shop, "invoices", f"issued_since_ms={invoice['issued_ms'] + 1}") == [credit_note]
         pdf = await shop.call(f"GET {path}/invoices/{invoice['number']}")
         ubl = await shop.call(f"GET {path}/invoices/{credit_note['number']}?kind=credit_note&format=ubl")
+        assert (await shop.call(f"GET {path}/invoices/{credit_note['number']}?format=ubl")).text == ubl.text
     assert pdf.text.startswith("%PDF")
     assert "<CreditNote" in ubl.text
 
