@@ -88,6 +88,8 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
 """Events that a user can send as they are. The others are automatic or have an operation of their own."""
 
 
+_MIN_ENTERED_MS = 10**12
+"""In 2001. Anything earlier is a time in seconds or a mistyped year."""
 _PAYMENT_EVENTS = (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "all": (),
@@ -653,6 +655,9 @@ def _resolve_dates(context: NodeContext, order: OrderState, fields: Mapping[str,
     """Check an event's dates, and turn the day of a shipment into a time. Raises InvalidInputError."""
     zone = context.config.zone
     today = i18n.to_date(context.env.now_ms(), zone)
+    for name in ("paid_ms", "eta_ms"):
+        if fields.get(name, _MIN_ENTERED_MS) < _MIN_ENTERED_MS:
+            raise InvalidInputError("This date is too long ago. Check the year, or give the time in milliseconds.")
     if "paid_ms" in fields and i18n.to_entered_date(fields["paid_ms"], zone) > today:
         raise InvalidInputError("The payment date must not be in the future.")
     if "shipped_ms" not in fields:

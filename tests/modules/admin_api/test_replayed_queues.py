@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import dataclass
 from random import Random
 from typing import Any
@@ -115,6 +116,49 @@ async def test_late_count_is_refused_after_an_undated_movement(market: OrderEnvi
             assert await send_queue(market, shop, f"undated{number}", queue, [0, 1]) is None, kind
         totals = [Step("total", 12, is_dated=False), Step("total", 70)]
         assert await send_queue(market, shop, "totals", totals, [0, 1]) == (70, 20), "a count replaces a count"
+
+
+async def test_late_shelf_count_is_taken_after_undated_changes_that_move_no_goods(
+    market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    env = market.net["anna"].context.env
+    async with serve_shop(market) as shop:
+        waiting = market.buy(("flour", 4))
+        # As on a real clock, time passes within a request.
+        start_ms = env.now_ms()
+        elapsed_ms = itertools.count()
+        monkeypatch.setattr(type(env), "now_ms", staticmethod(lambda: start_ms + next(elapsed_ms)))
+        for route, body, for_sale in (
+            (f"POST /orders/{waiting}/accept", {}, 36),
+            (f"POST /orders/{waiting}/amendments", {"items": [{"sku": "flour", "quantity": 3}], "restock": True}, 37),
+            (f"POST /orders/{waiting}/cancel", {}, 40),
+            ("POST /orders", {"items": [{"sku": "flour", "quantity": 5}], "customer": {"name": "Ada"}}, 35),
+        ):
+            count = {"quantity": 40, "reason": "count", "counted_at_ms": env.now_ms()}
+            await shop.json(route, body)
+            assert (await shop.json("PUT /stock/flour", count))["quantity"] == for_sale, route
+
+
+async def test_undated_changes_that_cancel_out_still_make_a_late_count_doubtful(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        queue = [Step("return", 2, is_dated=False), Step("shipment", 2, is_dated=False), Step("count", 82)]
+        assert await send_queue(market, shop, "shelf", queue, [0, 1, 2]) is None
+        queue = [Step("order", 2, is_dated=False), Step("total", 58)]
+        assert await send_queue(market, shop, "total", queue, [0, 1]) is None
+
+
+async def test_time_in_seconds_is_refused(market: OrderEnvironment) -> None:
+    now_s = market.net["anna"].context.env.now_ms() // 1_000
+    async with serve_shop(market) as shop:
+        order = await shop.json("POST /orders", {"items": [{"sku": "flour", "quantity": 3}], "is_paid": True})
+        for action, body in (
+            ("payments", {"amount_minor": 100, "paid_ms": now_s}),
+            ("refunds", {"amount_minor": 100, "paid_ms": now_s}),
+            ("shipments", {"eta_ms": now_s}),
+        ):
+            response = await shop.call(f"POST /orders/{order['id']}/{action}", body)
+            assert response.status == 400, action
+            assert "milliseconds" in response.text
 
 
 async def test_count_does_not_include_what_others_did_after_it(market: OrderEnvironment) -> None:
