@@ -115,6 +115,17 @@ class CompanyCheckout(Struct, frozen=True):
         if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):
             raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
 
+    def can_accept_change(self, tx: Transaction, context: NodeContext, email: str) -> bool:
+        """Return whether an address is that of a user whom `authorize_change` allows."""
+        user_ids = {user.email: user.user_id for user in users.list_active_users(tx, self.row.account_id)}
+        if (user_id := user_ids.get(email.lower())) is None:
+            return False
+        try:
+            self.authorize_change(tx, context, user_id)
+        except NodeError:
+            return False
+        return True
+
 
 def get_site(tx: Transaction, account_id: int, site_id: int = 0) -> PostalAddress:
     """Return one of a company's delivery sites, or its default for 0. Raises InvalidInputError."""

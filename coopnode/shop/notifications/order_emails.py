@@ -40,6 +40,8 @@ from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
     JOINT_REFUND_EVENT,
+    NEEDS_APPROVER,
+    PROPOSAL_EVENT,
     UNCONFIRMED_EVENT,
     get_next_action_label,
     get_status_label,
@@ -69,16 +71,27 @@ class OrderEmail(Struct, frozen=True):
 
 
 def build_confirmation(
-    tx: Transaction, context: NodeContext, rows: Sequence[OrderRow], page_url: str, *, is_verified: bool
+    tx: Transaction,
+    context: NodeContext,
+    rows: Sequence[OrderRow],
+    page_url: str,
+    *,
+    is_verified: bool,
+    can_accept: bool = True,
 ) -> OrderEmail:
-    """Describe a guest's orders in the current locale. The shipping address is included only if *is_verified*."""
+    """Describe a guest's orders in the current locale. The shipping address is included only if *is_verified*.
+
+    *can_accept* is false for a company's user who may not accept changes, and so is not asked to.
+    """
     orders = [_load_view(tx, context, row) for row in rows]
     placed = format_row(_("Order date"), i18n.format_datetime(rows[0].created_at_ms))
     sections = [EmailSection(lines=[placed], button=EmailLink(_("View your order"), page_url) if page_url else None)]
     attachments: list[EmailAttachment] = []
     sections += islice((section for order in orders for section in _iter_joint_payment(order)), 1)
     for order in orders:
-        sections.append(_build_summary(order, _describe_acceptance(order), _get_seller_text(order)))
+        needs_approver = not can_accept and _is_undecided(order)
+        remark = NEEDS_APPROVER.translate() if needs_approver else _describe_acceptance(order)
+        sections.append(_build_summary(order, remark, _get_seller_text(order), can_accept=can_accept))
         sections += _iter_arrangements(order, shows_address=is_verified)
         files = [] if order.status in _FAILED_STATUSES else list(_load_legal_texts(tx, context, order))
         sections.append(_build_seller_section(tx, context, order))
@@ -87,7 +100,7 @@ def build_confirmation(
         attachments += files
     name = orders[0].member_name if len(orders) == 1 else context.require_state().name
     if any(map(_is_changed_checkout, orders)):
-        subject = _("Your order at {name} has changed and needs your approval.", name=name)
+        subject = _get_change_title(name, can_accept=can_accept)
         title = subject
     elif all(order.status not in _UNACCEPTED_STATUSES for order in orders):
         subject = _("Order confirmation from {name}", name=name)
@@ -99,16 +112,28 @@ def build_confirmation(
 
 
 def build_update(
-    tx: Transaction, context: NodeContext, row: OrderRow, notice: NotificationRow, summary: str, page_url: str
+    tx: Transaction,
+    context: NodeContext,
+    row: OrderRow,
+    notice: NotificationRow,
+    summary: str,
+    page_url: str,
+    *,
+    can_accept: bool = True,
 ) -> OrderEmail:
-    """Describe an event to the other side: what happened, what to do, and the order as it is now."""
+    """Describe an event to the other side: what happened, what to do, and the order as it is now.
+
+    *can_accept* is as in `build_confirmation`.
+    """
     order = _load_view(tx, context, row)
     state = order_operations.load_order(tx, row.thread_id)
+    if not can_accept and notice.event_kind == PROPOSAL_EVENT:
+        summary = _get_change_title(order.member_name, can_accept=False)
     title = summary
     sections = []
     for event, view in zip(state.history, order.history, strict=True):
         if view.message_id == notice.event_id:
-            title = _get_specific_title(order, event) or summary
+            title = _get_specific_title(order, event, can_accept=can_accept) or summary
             is_said_by_title = event.kind is OrderEventKind.COMMENT or title != summary
             description = "" if is_said_by_title else view.description
             quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
@@ -123,8 +148,9 @@ def build_update(
         warnings = [warning.translate() for warning in order.warnings] if order.status == "ordered" else []
         sections.append(EmailSection(lines=warnings, button=EmailLink(_("View order"), page_url)))
     elif page_url:
-        sections.append(_build_next_step(order, notice.event_kind, page_url))
-    sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]
+        sections.append(_build_next_step(order, notice.event_kind, page_url, can_accept=can_accept))
+    sections.append(_build_summary(order, can_accept=can_accept))
+    sections += [*_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]
     if notice.event_kind == UNCONFIRMED_EVENT:  # A message on the order page may not reach them.
         sections.append(_build_seller_section(tx, context, order))
     return OrderEmail(title, EmailContent(title, sections))
@@ -160,14 +186,20 @@ def _load_view(tx: Transaction, context: NodeContext, row: OrderRow) -> OrderVie
     return order_views.build_order_view(MessageBox(tx, context), row.thread_id, state, side, CatalogReader(tx, context))
 
 
-def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
+def _get_change_title(name: str, *, can_accept: bool) -> str:
+    if can_accept:
+        return _("Your order at {name} has changed and needs your approval.", name=name)
+    return _("{name} proposes a change to your order.", name=name)
+
+
+def _get_specific_title(order: OrderView, event: OrderEvent, *, can_accept: bool) -> str:
     """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
     if event.side is not OrderSide.SELLER or order.is_expired:
         return ""
     number = order.number
     name = order.member_name
     if event.kind is OrderEventKind.QUOTE and _is_changed_checkout(order):
-        return _("Your order at {name} has changed and needs your approval.", name=name)
+        return _get_change_title(name, can_accept=can_accept)
     if is_ready_notice(event):
         return _("Your order {number} at {name} is ready for pickup.", number=number, name=name)
     if day := get_new_day(event):
@@ -184,10 +216,15 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
 
 
+def _is_undecided(order: OrderView) -> bool:
+    """Return whether a quote or an amendment waits for the buyer."""
+    return order.display_status == "awaiting_approval"
+
+
 def _is_changed_checkout(order: OrderView) -> bool:
     """Return whether a guest has to approve a quote that they did not ask for."""
-    is_undecided = order.status == OrderStatus.QUOTED and order.display_status == "awaiting_approval"
-    return is_undecided and order.side == OrderSide.BUYER and order.for_guest and not order.is_rfq
+    is_open_quote = order.status == OrderStatus.QUOTED and _is_undecided(order)
+    return is_open_quote and order.side == OrderSide.BUYER and order.for_guest and not order.is_rfq
 
 
 def _describe_changes(order: OrderView) -> Iterator[str]:
@@ -205,7 +242,7 @@ def _describe_changes(order: OrderView) -> Iterator[str]:
     yield from (warning.translate() for warning in order.warnings)
     if order.joint_payment and order.id in order.joint_payment.orders:
         yield _(
-            "Unless you approve it within {number} days, it is canceled and you get back what you have paid for it.",
+            "Unless it is approved within {number} days, it is canceled and you get back what you have paid for it.",
             number=APPROVAL_DAYS,
         )
 
@@ -223,10 +260,12 @@ def _describe_details(order: OrderView, event: OrderEvent, notice_kind: str) -> 
         yield from (format_row(label, value) for label, value in rows.items() if value)
 
 
-def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailSection:
+def _build_next_step(order: OrderView, event_kind: str, page_url: str, *, can_accept: bool) -> EmailSection:
     label = _("View your order")
     if order.is_combined_delivery and order.display_status in ("awaiting_stops", *_FAILED_STATUSES):
         advice = _describe_acceptance(order)
+    elif not can_accept and _is_undecided(order):
+        advice = NEEDS_APPROVER.translate()
     elif order.next_action in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.PLACE_ORDER):
         is_on_hold = order.pending_amendment is not None
         advice = (
@@ -299,7 +338,7 @@ def _build_seller_section(tx: Transaction, context: NodeContext, order: OrderVie
     return EmailSection(_("Seller"), [_("You are buying from {name}.", name=order.member_name), address, contact])
 
 
-def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> EmailSection:
+def _build_summary(order: OrderView, remark: str = "", quote: str = "", *, can_accept: bool = True) -> EmailSection:
     """Return the goods and the total, under the same two statuses that the order's page shows."""
     heading = _("Order {number}", number=order.number) if order.number else _("Order")
     if order.side == OrderSide.BUYER or not order.for_guest:
@@ -309,7 +348,7 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
     payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
     if (order.display_status, order.payment.status) == ("awaiting_payment", "unpaid"):
         payment = ""  # It would say the same twice.
-    progress = get_status_label(order.display_status, order.side)
+    progress = get_status_label(order.display_status, order.side if can_accept else "")
     status = format_row(_("Status"), ", ".join(filter(None, (progress, payment))))
     lines = [_("Order reference {reference}", reference=order.reference), status, remark]
     if _is_changed_checkout(order):

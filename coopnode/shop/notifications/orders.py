@@ -128,18 +128,21 @@ def _build_guest_email(
     access_token = emailed_tokens.make_token(tx, context, rows[0])
     page_url = access_token and f"{url}/order/{access_token}"
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
+    purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
+    can_accept = purchase is None or purchase.can_accept_change(tx, context, customer.email)
     with i18n.use_locale(i18n.parse_locale(language, context.config.language)):
         if kind in _JOINT_EVENTS:
             email = order_emails.build_joint_update(tx, context, order_row, notice, page_url)
         elif kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
-            email = order_emails.build_confirmation(tx, context, rows, page_url, is_verified=is_verified)
+            email = order_emails.build_confirmation(
+                tx, context, rows, page_url, is_verified=is_verified, can_accept=can_accept
+            )
         else:
             summary = _summarize(notice, order_row, CatalogReader(tx, context))
-            email = order_emails.build_update(tx, context, order_row, notice, summary, page_url)
+            email = order_emails.build_update(tx, context, order_row, notice, summary, page_url, can_accept=can_accept)
         if email is None:
             return None
         is_from_seller = len(rows) == 1 and kind not in _JOINT_EVENTS
-        purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
         with_collective = purchase is None or purchase.can_view_collective_invoices(tx, customer.email)
         files = iter_attachments(
             MessageBox(tx, context), notice.thread_id, billing_event_id, with_collective=with_collective

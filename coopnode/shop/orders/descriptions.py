@@ -42,6 +42,8 @@ JOINT_REFUND_EVENT = "joint_refund"
 """Like `JOINT_PAYMENT_EVENT`, for a refund."""
 RECEIPT_EVENTS = {OrderEventKind.CANCEL: "cancel_receipt", OrderEventKind.REQUEST_RETURN: "return_receipt"}
 """Pseudo events that confirm a guest's own event to them."""
+NEEDS_APPROVER = Message("A colleague who is an approver must accept this change.")
+"""For a company's user who may not accept a quote or an amendment."""
 _ = i18n._
 ngettext = i18n.ngettext
 GOODS_STAY_ORDERED = Message(

@@ -25,7 +25,7 @@ from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, 
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.addresses import format_address_line, format_locality
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
-from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, get_status_label
+from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, NEEDS_APPROVER, get_status_label
 from coopnode.shop.orders.rpc_schemas import OrderEventView, OrderLineView, OrderView
 from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
@@ -90,8 +90,8 @@ def format_unavailable_reason(reason: str, available: Quantity, unit_label: str 
     return labels.get(reason, reason)
 
 
-def explain_status(order: CheckoutOrderView) -> str:
-    """Tell the buyer what their order's status means for them."""
+def explain_status(order: CheckoutOrderView, *, can_accept: bool = True) -> str:
+    """Tell the buyer what their order's status means for them, depending on whether they *can_accept* changes."""
     if any(message.has_left and message.attempts for message in order.pending_messages):
         return _("{name} has left the co-op and may never get this. Contact them directly.", name=order.member_name)
     undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
@@ -99,6 +99,8 @@ def explain_status(order: CheckoutOrderView) -> str:
         if order.requested_date:
             return _("{name} will confirm later. Until then, your day is not certain.", name=order.member_name)
         return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
+    if not can_accept and order.display_status == "awaiting_approval" and not order.is_waiting_for_stops:
+        return NEEDS_APPROVER.translate()
     if order.pending_amendment is not None and order.pending_amendment.declining_cancels:
         return _("After your cancellation, the rest costs more. It is on hold until you approve the new total.")
     if order.pending_amendment is not None:

@@ -85,6 +85,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def render_orders(request: web.Request, access_token: str, error_message: str = "") -> web.Response:
         left_in_cart = request.query.get("remaining", "")
         template = "shop/pay.html" if request.path.endswith(("/pay", "/transfers")) else "shop/order_status.html"
+        session = await buyer_auth.find_session(request)
+        email = "" if session is None else session.user.email
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
@@ -106,6 +108,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "just_paid": request.query.get("paid", ""),
                 "is_guest": first.side == GUEST_SIDE and purchase is None,
                 "purchase": purchase,
+                "can_accept": purchase is None or purchase.can_accept_change(tx, node.context, email),
                 "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
                 "is_in_account": tx.table(BuyerAccountTable).has_checkout(checkout_id),
                 "retention_days": node.context.config.guest_retention_days,

@@ -28,6 +28,9 @@ class BusinessCheckout(Protocol):
     def authorize_change(self, tx: Transaction, context: NodeContext, user_id: int) -> None:
         """Raise NodeError unless a signed-in buyer may accept the sellers' open quotes and amendments."""
 
+    def can_accept_change(self, tx: Transaction, context: NodeContext, email: str) -> bool:
+        """Return whether `authorize_change` would allow the owner of an address. Ask nobody else to accept."""
+
 
 @dataclass(frozen=True, slots=True)
 class BuyerRecords:
