@@ -23,6 +23,8 @@ def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
     assert [saved_list["name"] for saved_list in member.run_json("shopping-list", "list")["lists"]] == ["Saturday"]
     assert member.run_json("shopping-list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
     assert member.run_json("shopping-list", "set-preference", "2 kg Flour", "--only", "5")["key"] == "flour"
+    for options in (["--only=abc"], ["--only=-1"], [f"--exclude={number}" for number in range(51)]):
+        assert "Invalid request" in member.run_failing("shopping-list", "set-preference", "flour", *options)
     assert "Cleared the preference" in member.invoke("shopping-list", "set-preference", "flour").stdout
     assert member.invoke("shopping-list", "remove", "Saturday").exit_code == 0
     assert "List 'Saturday' does not exist" in member.run_failing("shopping-list", "remove", "Saturday")
