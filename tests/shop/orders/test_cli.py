@@ -122,6 +122,9 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(pdf)).exit_code == 0
     assert pdf.read_bytes().startswith(b"%PDF-")
     assert anna.invoke("order", "receive-return", "2027-00001").exit_code == 1
+    assert "whole invoice" in anna.invoke("order", "credit", "2027-00001", "--void", "--line", "flour=1").output
+    assert "quantity as a number" in anna.run_failing("order", "cancel", "2027-00001", "--line", "flour=1,5")
+    assert "Name the product" in anna.invoke("order", "invoice", "2027-00001", "--tax", "7").output
     assert anna.invoke("order", "cancel", "2027-00001", "--line", "flour=1").exit_code == 0
     assert anna.invoke("order", "credit", "2027-00001").exit_code == 0
     (invoice,) = anna.run_json("order", "show", "2027-00001")["invoices"]

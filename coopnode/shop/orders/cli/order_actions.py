@@ -248,6 +248,8 @@ def issue_invoice(
     A sale without a billing address gets a receipt. To replace it with an invoice, run this again with the address.
     If anything that an invoice needs is missing, nothing is issued and you are told how to add it.
     """
+    if not all("=" in item for item in (*rates, *reasons)):
+        raise click.UsageError("Name the product, as in --tax salt=7 or --exempt salt=REASON.")
     data: dict[str, object] = {"text": text} if text else {}
     if lines:
         data["lines"] = list(_select_lines(state.execute(rpc_schemas.GetOrder(name, SELLER)), "invoice", lines))
@@ -290,6 +292,8 @@ def issue_credit_note(
     state: CliContext, name: str, *, lines: tuple[str, ...], invoice: str | None, void: bool, text: str | None
 ) -> None:
     """Issue a credit note for what was returned, canceled, discounted or repriced."""
+    if void and lines:
+        raise click.UsageError("--void credits the whole invoice. Leave out either --void or --line.")
     if void:
         view = state.execute_and_broadcast(VoidInvoice(name, invoice or "", text or ""))
         print_action_result(view, "credit_note")
@@ -408,6 +412,8 @@ def _select_lines(view: rpc_schemas.OrderView, action: str, items: tuple[str, ..
     for text, quantity in map(parse_sku_quantity, items or [sku for sku, line in by_sku.items() if get_default(line)]):
         sku = match_sku(text, by_sku)
         if sku not in by_sku:
+            if match_sku(text.rpartition("=")[0], by_sku) in by_sku:
+                raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
             raise InvalidInputError(
                 "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)
             )
