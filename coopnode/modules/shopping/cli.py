@@ -12,7 +12,6 @@ from typing import Any, get_args
 import click
 
 from coopnode.common.errors import InvalidInputError, parsing_input
-from coopnode.common.rpc import parse_request
 from coopnode.modules.shopping import rpc_schemas
 from coopnode.modules.shopping.schemas import (
     ListCandidateSchema,
@@ -63,9 +62,7 @@ def set_preference(state: CliContext, line: str, only: tuple[str, ...], exclude:
 
     Without options, the preference is cleared.
     """
-    # Without a running node, nothing else checks the numbers.
-    request = parse_request(rpc_schemas.SetProductPreference, {"line": line, "only": only, "exclude": exclude})
-    response = state.execute(request)
+    response = state.execute(rpc_schemas.SetProductPreference(line=line, only=only, exclude=exclude))
     output.exit_if_json(response)
     output.print_line(
         f"Saved the preference for '{response.key}'."

@@ -18,7 +18,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.features import Providers
-from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
+from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name, parse_request
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.rpc_schemas import SearchListings
@@ -64,6 +64,8 @@ class LocalRpcClient:
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an RPC operation in this process. Raises NodeError if it needs a running node."""
+        # A constructor checks nothing, so do what a node does with a request from its control socket.
+        request = parse_request(type(request), msgspec.to_builtins(request, builtin_types=(bytes,)))
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             SearchListings: self._search,
             JoinCoop: self._join_coop,
