@@ -21,6 +21,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory
 from coopnode.node.p2p.cut_off import get_cut_off_since_ms
 from coopnode.node.p2p.peer_client import BACKUPS_PATH
 from coopnode.node.runtime.backups import holder, records
+from coopnode.node.runtime.backups.service import ContinuousBackup
 from coopnode.node.runtime.backups.stores import MemberStore, StoreError
 from coopnode.node.runtime.doctor.data_directory_checks import run_checks
 from coopnode.node.runtime.recovery.rpc_schemas import DiagnoseNode
@@ -350,6 +351,10 @@ async def test_stopped_backup_fails_doctor_and_notifies(shop: BackedUpShop, caus
     await shop.save(b"second")
     if cause == "off":
         assert get_state() == (False, []), "members may switch off for the night"
+        shop.advance_clocks(1)
+        shop.anna.node.continuous_backup = ContinuousBackup(shop.anna.node)
+        await shop.back_up()
+        assert get_state() == (False, []), "this node was off too, and has only just started"
         shop.advance_clocks(1)
         await shop.back_up()
     assert get_state() == (True, ["backup"])

@@ -57,6 +57,8 @@ MAX_OUTAGE_MS = HOUR_MS
 """A holder who is off for longer is replaced."""
 MAX_SILENCE_MS = DAY_MS
 """Members switch their nodes off for the night. If all holders are off for longer, the backup counts as stopped."""
+START_GRACE_MS = 5 * MINUTE_MS
+"""After a start, the first attempts come before the holders have connected."""
 
 
 class BackupHost(PeerHost, Protocol):
@@ -84,6 +86,7 @@ class ContinuousBackup:
         """By member ID or by the location of the operator's own storage."""
         self._candidates: list[BackupReplica] = []
         self._has_started = False
+        self._started_ms = node.context.env.now_ms()
         self._store_changed = asyncio.Event()
         self._write_problem = ""
         self._unprotected_ms = 0
@@ -284,11 +287,14 @@ class ContinuousBackup:
         may_pass = any(
             not replica.copy.problem or (replica.copy.member and not replica.has_refused) for replica in remote
         )
+        # The silence includes the time for which this node was off, so it raises no new alarm right after a start.
+        is_starting = abs(self._context.env.now_ms() - self._started_ms) < START_GRACE_MS
+        is_overdue = now_ms >= behind_since_ms + MAX_SILENCE_MS and (self._progress.is_stopped or not is_starting)
         progress = BackupProgress(
             [replica.copy for replica in self._candidates if replica.is_chosen or replica.copy.problem],
             is_lagging=self._unprotected_ms > newest_ms,
             behind_since_ms=behind_since_ms,
-            is_stopped=is_behind and (not may_pass or now_ms >= behind_since_ms + MAX_SILENCE_MS),
+            is_stopped=is_behind and (not may_pass or is_overdue),
             problem=self._write_problem,
         )
         if progress != self._progress:
