@@ -174,6 +174,9 @@ class CircuitRelayClient:
             is_lost = link.connection is not None and not link.connection.is_open
             if is_lost or not self._is_needed or (not link.is_reserved and now_ms >= link.deadline_ms):
                 self._drop_relay(relay_id)
+        for relay_id in list(self._refusals):
+            if not self._context.require_state().is_member(relay_id):
+                del self._refusals[relay_id]
         if not self._is_needed:
             self._refusals.clear()
         elif len(self._links) < WANTED_RELAYS:

@@ -28,9 +28,11 @@ from coopnode.node.p2p.messaging.addresses_and_relays import get_member_addresse
 from coopnode.node.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.node.p2p.query_forwarding import load_invitation_urls
 from coopnode.node.runtime import node_runtime
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance.blocks import compute_coop_id
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.circuits import (
     CallerMessage,
@@ -309,3 +311,7 @@ async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatc
         await wait_until(lambda: bert.node.relay_client.status.refusals == refusal, "for the reservation to end")
         assert anna.node.relay_server.status.reservations == ()
         assert anna.context.member_id in bert.node.get_connections(), "a suspended member still takes part in gossip"
+
+        monkeypatch.setattr(CoopState, "is_member", lambda _, member_id: member_id != anna.context.member_id)
+        bert.context.wakeups.notify(NodeChange.ANY)
+        await wait_until(lambda: not bert.node.relay_client.status.refusals, "for a former member to be forgotten")
