@@ -9,7 +9,7 @@ import msgspec
 from coopnode.common import regions
 from coopnode.common.branding import parse_color
 from coopnode.common.errors import InvalidInputError, NameInUseError, NodeError, NotFoundError
-from coopnode.common.i18n import Message, _
+from coopnode.common.i18n import Message, _, use_zone
 from coopnode.common.text import fold_name, slugify
 from coopnode.node.catalog import publication_status
 from coopnode.node.catalog.queries import CatalogReader, format_profile
@@ -37,7 +37,7 @@ from coopnode.node.state.hooks import list_warnings, profile_changed
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import PAGE, PROFILE, PROFILE_KEY, decode_record
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import presence, statements
 from coopnode.protocol.governance.state import DORMANT
 
 
@@ -55,6 +55,15 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
     membership_status = None
     if entry is not None:
         membership_status = "suspended" if entry.suspended_until_ms else entry.status
+    with use_zone(context.config.zone):
+        alerts = get_alerts(tx, context)
+        warnings = [
+            *publication_status.list_quota_warnings(context, head),
+            *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
+            *chain(*list_warnings.run(tx)),
+            *_list_membership_warnings(tx, context),
+            *_list_recovery_warnings(tx, context),
+        ]
     return rpc_schemas.NodeStatus(
         publication=publication_status.get_publication_status(tx, context),
         name=context.config.name,
@@ -74,14 +83,8 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
         deferred_items=context.ingest.deferred_count,
         rejected_items=tx.meta.get_rejection_counts(),
         equivocations=len(tx.gossip_items.list_evidence()),
-        alerts=get_alerts(tx, context),
-        warnings=[
-            *publication_status.list_quota_warnings(context, head),
-            *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
-            *chain(*list_warnings.run(tx)),
-            *_list_membership_warnings(tx, context),
-            *_list_recovery_warnings(tx, context),
-        ],
+        alerts=alerts,
+        warnings=warnings,
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
         liveness=liveness.build_report(tx, context, connected=None),
@@ -101,7 +104,13 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
     state = context.coop.state
     warnings = []
     entry = state.members.get(context.member_id)
-    if context.is_member and entry is not None and entry.status == DORMANT:
+    # A member who is dormant only because their node was off gets the vote back by running it.
+    if (
+        context.is_member
+        and entry is not None
+        and entry.status == DORMANT
+        and not presence.can_become_ready(entry, state)
+    ):
         warnings.append(
             _("Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it.")
         )

@@ -42,6 +42,14 @@ def test_member_asks_for_a_new_sheet_in_place(member: NodeCli, tmp_path: Path) -
     assert "Your new recovery sheet" in member.invoke("status").stdout
 
 
+def test_status_gives_deadlines_in_the_shops_time_zone(member: NodeCli) -> None:
+    member.run_json("config", "set", "time_zone", "America/Phoenix")
+    member.run_json("recover", "--lost-sheet")
+    status = member.invoke("status").stdout
+    assert " MST" in status
+    assert " UTC" not in status
+
+
 def test_shop_without_a_coop_gets_its_new_sheet_at_once(tmp_path: Path) -> None:
     shop = NodeCli(tmp_path).init_node(coop=False)
     shop.run_json("stock", "add", "1", "Rye bread", "--price", "3.50")

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from datetime import UTC
 from typing import TYPE_CHECKING
 
 import click
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import use_zone
 from coopnode.node.cli import output
 from coopnode.node.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command
 from coopnode.node.runtime.control_client import SocketRpcClient
@@ -35,7 +37,8 @@ def doctor(state: CliContext, *, full: bool) -> None:
     if not data_dir.database.exists():
         data_dir.check_exists()
     timeout_s = None if full else CHECK_TIMEOUT_S
-    report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
+    with use_zone(state.zone or UTC):
+        report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
     # `repairs` is always empty, and remains for scripts that were written for release 0.3.
     output.exit_if_json({"is_healthy": is_healthy, "repairs": [], "findings": findings}, has_failed=not is_healthy)

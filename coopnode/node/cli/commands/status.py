@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from datetime import UTC
+
 import click
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import use_zone
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node.catalog.rpc_schemas import AuthorFault, ReplicationStatus
 from coopnode.node.cli import output
@@ -39,7 +42,8 @@ def status(state: CliContext, *, is_live: bool) -> None:
             return
         node_status = client.execute(rpc_schemas.GetStatus())
     output.exit_if_json(node_status)
-    _print_status(node_status)
+    with use_zone(state.zone or UTC):
+        _print_status(node_status)
 
 
 def _print_status(node: NodeStatus) -> None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state.consensus.heartbeats import HeartbeatMonitor
 from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.statements import BLOCK, HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.reconvening import NAMES, call_reconvene
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -73,6 +75,9 @@ def test_idle_coop_replaces_silent_teller_who_returns_unaided(net: InMemoryCoop)
     assert get_coop_state(net).members[dora_id].status == DORMANT
 
     net.start("dora")
+    net.fetch_blocks("dora", "anna")
+    status = net.run_operation("dora", rpc(GetStatus))
+    assert (status["membership_status"], status["warnings"]) == ("dormant", []), "she has nothing to do"
     sync_all(net)
     assert (dora_id in get_teller_ids(net), get_coop_state(net).members[dora_id].status) == (True, ACTIVE)
     assert_chain_consistent(net)
