@@ -212,6 +212,8 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
         raise InvalidInputError(
             "A discount would also cover goods that are billed later. Assign it, and settle the order's last payment."
         )
+    if not payment and row.status != TransactionStatus.MATCHED:
+        raise InvalidInputError("Assign this transaction to its order first.")
     if not payment or not (discounts := payment.discounts):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."

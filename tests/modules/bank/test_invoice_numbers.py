@@ -297,6 +297,13 @@ def test_discount_for_exactly_the_tax_has_a_warning(shop: OrderEnvironment, paid
     assert bool(transaction["shortfall_warning"]) is is_warned
 
 
+def test_short_payment_that_names_no_sale_must_be_assigned_first(shop: OrderEnvironment) -> None:
+    buy(shop)
+    import_files(shop, to_camt((931, "Check 1044")))
+    with pytest.raises(InvalidInputError, match="to its order first"):
+        decide(shop, SettleBankTransaction, list_transactions(shop)[0])
+
+
 def test_installment_is_no_short_payment(shop: OrderEnvironment) -> None:
     import_files(shop, to_camt((854, buy(shop)[1])))
     with pytest.raises(InvalidInputError, match="not a small short payment"):
