@@ -64,6 +64,14 @@ class CollectingBalances:
             if entry.member_id in members and entry.currency == order.currency and to_month(entry.at_ms) <= entry.month
         }
 
+    def find_first_direct_month(self, order: OrderState) -> int | None:
+        """Return the month since which an order's money moves only directly; None while there is a treasurer."""
+        if reports.has_treasurer(self._context):
+            return None
+        members = map(get_party_member_id, (order.seller, order.buyer))
+        last_month = max(self._last_settled_months.get((member_id, order.currency), 0) for member_id in members)
+        return last_month + (89 if last_month % 100 == 12 else 1)  # YYYYMM
+
     def _get_open_minor(self, account: CollectingAccount, period: AccountingPeriod, billed_minor: int) -> int:
         """Return what a period's statements still owe the seller, plus what the collector has not reported."""
         run = self._load_statements(period)

@@ -168,17 +168,20 @@ def _get_advance_minor(tx: Transaction, context: NodeContext, order: OrderState)
     """Return how much of an order's refunds the collector pays with their own money.
 
     Only what was collected for it in the same month secures a refund. Earlier statements are paid out whatever happens
-    later, and the seller's other orders may be refunded too.
+    later, and the seller's other orders may be refunded too. Without a treasurer, the unpaid months count as one.
     """
     if not order.returned_minor or not status.is_through_other_site(order):
         return 0
     arrivals_ms = tx.messages.get_times_ms(order.history[0].message.thread_id)
-    settled_months = CollectingBalances(tx, context).list_months_settled_early(order)
+    balances = CollectingBalances(tx, context)
+    settled_months = balances.list_months_settled_early(order)
+    direct_month = balances.find_first_direct_month(order)
     debts_minor = Counter[int]()
     for event, amount_minor, billed_ms in iter_debt_changes(order):
         # A seller can backdate a refund to a statement that is paid.
         arrived_ms = arrivals_ms[event.message.message_id] if event.kind is OrderEventKind.REFUND else 0
         month = to_month(max(billed_ms, arrived_ms))
+        month = min(month, direct_month or month)
         debts_minor[month] += min(0, amount_minor) if month in settled_months else amount_minor
     return min(order.returned_minor, sum(-minor for minor in debts_minor.values() if minor < 0))
 

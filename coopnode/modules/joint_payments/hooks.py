@@ -6,13 +6,14 @@ from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
 from coopnode.modules.joint_payments.tables import CollectingTable
-from coopnode.modules.joint_payments.views import has_treasurer, list_accounts
+from coopnode.modules.joint_payments.views import list_accounts
 from coopnode.node.state import hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
 from coopnode.shop.payments.status import OPEN_STATUSES
+from coopnode.shop.treasury.reports import has_treasurer
 
 
 @hooks.list_obligations.implement

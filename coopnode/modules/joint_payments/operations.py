@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import format_money, parse_price_input
 from coopnode.modules.joint_payments import licenses, views
@@ -34,6 +36,7 @@ from coopnode.shop.payments.operations import refund_card_payment
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.views import list_transactions
+from coopnode.shop.treasury.reports import has_treasurer
 
 _MAX_PAGE = 10**6
 _RELEASE_TEXT = "The refund pays other orders."
@@ -213,7 +216,7 @@ def _find_payment(tx: Transaction, text: str) -> bytes:
 
 
 def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.ConfirmRemittance) -> PriceSchema:
-    """Sign for money from the other member on their newest orders, and return what the collector still owes."""
+    """Sign for money from the other member on their orders, and return what the collector still owes."""
     mailbox = MessageBox(tx, context)
     require_recovered(mailbox)
     other = _resolve_other_member(tx, context, request.member)
@@ -224,7 +227,7 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
         raise InvalidInputError("This balance has changed since you viewed it. Review it and try again.")
     month = to_month(context.env.now_ms())
     # It comes off this month's statement, so a treasurer would demand the same money again for an earlier one.
-    is_billed = views.has_treasurer(context)
+    is_billed = has_treasurer(context)
     sign = -1 if request.repayment else 1
     current_minor = sign * CollectingBalances(tx, context).sum_by_month(account).get(month, 0)
     earlier_minor = sign * owed_minor - current_minor
@@ -238,26 +241,47 @@ def confirm_remittance(tx: Transaction, context: NodeContext, request: schemas.C
         current_minor = sum(available.values())
         limit_minor = current_minor + max(0, earlier_minor)
         if not is_billed:
-            available = _list_unremitted(tx, account, first_month=0)
+            available = dict(reversed(_list_unremitted(tx, account, first_month=0).items()))  # oldest first
             limit_minor = min(max(current_minor, owed_minor), sum(available.values()))
     if limit_minor <= 0:
         raise InvalidInputError(
             "This member owes you nothing in {currency} that can be paid directly.",
             currency=truncate_input(account.currency),
         )
-    left_minor = _parse_amount(request.amount, account.currency, limit_minor)
-    if is_billed and earlier_minor > 0 and left_minor > current_minor:
+    amount_minor = _parse_amount(request.amount, account.currency, limit_minor)
+    if is_billed and earlier_minor > 0 and amount_minor > current_minor:
         raise InvalidInputError(
             "{amount} is on an earlier statement, and must be paid through the co-op. If you have received it, pay it "
             "back.",
             amount=format_money(earlier_minor, account.currency),
         ).for_field("amount")
     paid_ms = parse_payment_time(request.date, context.env.now_ms(), context.config.zone)
-    for thread_id, available_minor in available.items():
-        if part_minor := min(left_minor, available_minor):
-            orders.send_order_event(mailbox, thread_id, *event, {"amount_minor": part_minor, "paid_ms": paid_ms})
-            left_minor -= part_minor
+    parts = _spread_remittance(tx, amount_minor, available, is_repayment=request.repayment)
+    for thread_id, part_minor in parts.items():
+        orders.send_order_event(mailbox, thread_id, *event, {"amount_minor": part_minor, "paid_ms": paid_ms})
     return PriceSchema.from_minor(CollectingBalances(tx, context).get_owed_minor(account), account.currency)
+
+
+def _spread_remittance(
+    tx: Transaction, amount_minor: int, available: dict[bytes, int], *, is_repayment: bool
+) -> Counter[bytes]:
+    """Return each order's part of a payment, up to what is *available*. What the orders owe is paid first, in turn.
+
+    So a collector who keeps a buyer's refund back still holds it for that buyer's order.
+    """
+    parts = Counter[bytes]()
+    for thread_id, available_minor in available.items():
+        if available_minor and amount_minor:
+            order = orders.load_order(tx, thread_id)
+            owed_minor = order.collected_minor - order.remitted_minor
+            owed_minor = -owed_minor if is_repayment else owed_minor + min(0, order.balance_due_minor)
+            parts[thread_id] = min(amount_minor, available_minor, max(0, owed_minor))
+            amount_minor -= parts[thread_id]
+    for thread_id, available_minor in available.items():
+        extra_minor = min(amount_minor, available_minor - parts[thread_id])
+        parts[thread_id] += extra_minor
+        amount_minor -= extra_minor
+    return +parts
 
 
 def _list_unremitted(tx: Transaction, account: CollectingAccount, first_month: int) -> dict[bytes, int]:

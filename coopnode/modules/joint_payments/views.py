@@ -22,7 +22,6 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.treasury.journal import TREASURER_OFFICE
 from coopnode.shop.orders import descriptions, handlers, loading
 from coopnode.shop.orders.views import get_order_version
 from coopnode.shop.payments import providers, recording
@@ -106,9 +105,3 @@ def _describe_advances(tx: Transaction, context: NodeContext, covered: Iterable[
                 amount=format_money(row.share.advance_minor, row.order.currency),
                 name=CatalogReader(tx, context).get_member_name(get_party_member_id(row.order.seller)),
             )
-
-
-def has_treasurer(context: NodeContext) -> bool:
-    """Return whether a treasurer can settle the statements. Otherwise, collectors pay sellers directly."""
-    holders = context.require_state().offices.get(TREASURER_OFFICE, ())
-    return any(context.env.now_ms() <= until_ms for _holder, until_ms in holders)

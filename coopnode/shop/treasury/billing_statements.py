@@ -6,13 +6,14 @@ Read-only, and computed from replicated records, so every node gets the same res
 from __future__ import annotations
 
 import csv
+import dataclasses
 import io
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import partial
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.common.i18n import _
 from coopnode.common.money import format_amount
@@ -26,7 +27,7 @@ from coopnode.protocol.durations import to_month
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import statements
 from coopnode.protocol.treasury.journal import MAX_MONTH
-from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
+from coopnode.protocol.treasury.sales_reports import NOT_BILLED, AccountDiscrepancy
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.shop.invoices import signed_accounts
 from coopnode.shop.invoices.bank_accounts import AccountNumbers
@@ -77,10 +78,32 @@ def load_statements(
     return (books or CoopBooks(tx, context)).build_statements(period)
 
 
+def is_collected_paid_directly(context: NodeContext, run: StatementRun) -> bool:
+    """Return whether statements list collected money that no treasurer passes on, or has begun to pass on."""
+    return (
+        any(line.collected != NOT_BILLED for line in run.lines)
+        and not any(row.net_paid_minor for row in run.statements.values())
+        and not reports.has_treasurer(context)
+    )
+
+
+def select_due(context: NodeContext, run: StatementRun) -> StatementRun:
+    """Return the part of some statements that is paid through the co-op."""
+    if not is_collected_paid_directly(context, run):
+        return run
+    rows = {key: dataclasses.replace(row) for key, row in run.statements.items()}
+    for line in run.lines:
+        rows[line.seller, line.currency].trade_minor -= line.collected.net_minor
+        rows[line.buyer, line.currency].trade_minor += line.collected.net_minor
+    lines = tuple(replace(line, billed=line.sold, collected=NOT_BILLED) for line in run.lines)
+    return StatementRun(rows, lines, run.discrepancies)
+
+
 def load_funding(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, run: StatementRun
 ) -> dict[StatementKey, FundedStatement]:
     """Return how far each of a period's statements can be settled now."""
+    run = select_due(context, run)
     fee_refunds = +Counter({key: row.fee_paid_minor - row.fee_minor for key, row in run.statements.items()})
     books = CoopBooks(tx, context)
     if fee_refunds:  # A return credits its fee even if that was never paid.
@@ -94,7 +117,7 @@ def load_funding(
     if not run.lines and all(row.outstanding_minor <= 0 for row in run.statements.values()):
         return fund_statements(run, fee_refunds)
     # Any cutoff could fall between a charge and its reversal, and turn the creditor into the debtor.
-    history = books.build_statements(AccountingPeriod(0, period.first - 1))
+    history = select_due(context, books.build_statements(AccountingPeriod(0, period.first - 1)))
     arrears = {key: -row.outstanding_minor for key, row in history.statements.items() if row.outstanding_minor < 0}
     earlier_runs = books.split_statements(history) if arrears else ()
     funded = fund_statements(run, fee_refunds, sum_unpaid_claims(earlier_runs))
@@ -155,6 +178,7 @@ def build_statement_report(
         statements=[itemize(shown[currency]) for currency in sorted(shown)],
         currencies=[_sum_currency(rows, currency) for currency in sorted({row.currency for row in rows})],
         discrepancies=list(map(describe, run.discrepancies)),
+        is_collected_paid_directly=is_collected_paid_directly(context, run),
     )
 
 
@@ -218,7 +242,7 @@ def _build_statement_views(
             rebates=PriceSchema.from_minor(statement.rebate_minor, currency),
             fee=PriceSchema.from_minor(statement.fee_minor - statement.clawback_minor, currency),
             clawback=PriceSchema.from_minor(statement.clawback_minor, currency),
-            balance=PriceSchema.from_minor(statement.balance_minor, currency),
+            balance=PriceSchema.from_minor(run.statements[member_id, currency].balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
             withheld=PriceSchema.from_minor(funded.withheld_minor, currency),
             payable=PriceSchema.from_minor(funded.transfer_minor, currency),

@@ -88,6 +88,8 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     output.print_line(f"Statement for {response.member_name}, {month}")
     if not response.is_central_billing_enabled:
         output.print_line("Central billing is not enabled: new orders are paid individually.")
+    if response.is_collected_paid_directly:
+        output.print_line("Without a treasurer, collected money is paid directly: see `coopnode payment joint list`.")
     if not response.has_ended:
         output.print_line("This month is still open, so the amounts may change.")
     if not response.statements:
@@ -95,6 +97,8 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     for statement in response.statements:
         output.print_line()
         _print_statement(statement)
+        if response.is_collected_paid_directly and not statement.outstanding.minor:
+            continue
         account = f", to {response.account.name}, {identify_account(response.account)}" if response.account else ""
         output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
         output.print_line(f"Payment reference: {shorten_reference(statement.number, statement.currency)}")
@@ -259,7 +263,9 @@ def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
         text = format_minor(abs(minor), statement.currency)
         output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
     elif not statement.uncovered.minor:
-        output.print_line("Nothing is due now." if statement.withheld.minor else "Nothing is outstanding.")
+        output.print_line(
+            "Nothing is due now." if statement.withheld.minor else "Nothing is outstanding with the co-op."
+        )
 
 
 def _print_settlement(result: rpc_schemas.StatementSettlement) -> None:

@@ -224,6 +224,12 @@ def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None
     return offices.is_office_holder(get_treasurer_terms(tx, context.coop), context.member_id, at_ms)
 
 
+def has_treasurer(context: NodeContext) -> bool:
+    """Return whether a treasurer can settle the statements. Otherwise, collectors pay sellers directly."""
+    holders = context.require_state().offices.get(TREASURER_OFFICE, ())
+    return any(context.env.now_ms() <= until_ms for _holder, until_ms in holders)
+
+
 def iter_node_costs(tx: Transaction, coop: LocalCoopView) -> Iterator[tuple[bytes, int, str]]:
     """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
     states = tx.catalogs.get_streams(coop.state.current, STREAM_MEMBERS)

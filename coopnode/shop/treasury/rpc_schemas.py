@@ -247,6 +247,8 @@ class StatementReportView(Struct):
     statements: list[DetailedStatementView]
     currencies: list[CurrencyStatementsView]
     discrepancies: list[TradeDiscrepancyView]
+    is_collected_paid_directly: bool = False
+    """Whether `outstanding` omits collected money, which members pay each other while there is no treasurer."""
 
 
 class TreasuryExport(Struct):

@@ -759,6 +759,59 @@ def test_coop_without_a_treasurer_settles_earlier_months_directly(coop: Collecti
     assert coop.get_debt("anna") == 0
 
 
+async def test_statements_do_not_demand_money_that_is_paid_directly(coop: CollectingCoop) -> None:
+    appoint_treasurer(coop.env.net, "cara", until_ms=1)
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="23.80")
+    set_time(coop.env, "2028-02-05T09:00Z")
+    publish_all_accounts(coop.env.post)
+    for period, collected_minor in (("2027-12", 2_380), ("2028-01", -2_380), ("2027", 2_380)):
+        (row,) = coop.run("anna", GetStatement, period=period)["statements"]
+        assert row["balance"]["minor"] == collected_minor - row["fee"]["minor"]
+        assert row["outstanding"]["minor"] == row["payable"]["minor"] == -row["fee"]["minor"]
+    async with serve_member(coop.env.net, "anna") as node:
+        admin = await log_in_admin(node)
+        assert "unpaid statement for 2028-01" not in parse_page(await admin.get("/admin")).text
+        text = parse_page(await admin.get("/admin/treasury/statement?period=2028-01")).text
+        assert "collected money is paid directly" in text
+        assert "Ask the treasurer" not in text
+
+
+def test_statement_that_a_former_treasurer_has_settled_stays_settled(coop: CollectingCoop) -> None:
+    cart = coop.check_out(anna=1, bert=1)
+    coop.import_transfer(cart, 2_380)
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.settle("2027-12")
+    set_time(coop.env, "2028-02-05T09:00Z")
+    with patch("coopnode.shop.treasury.reports.has_treasurer", return_value=False):
+        (row,) = coop.run("anna", GetStatement, period="2027-12")["statements"]
+        assert row["outstanding"]["minor"] == 0
+        coop.cancel_and_refund("anna", cart)
+        assert coop.run("bert", schemas.GetJointPayment, reference=cart.reference)["advances"]
+
+
+@pytest.mark.parametrize("is_approved_first", [False, True])
+@pytest.mark.parametrize("canceled_index", [0, 1])
+def test_collector_who_keeps_a_refund_back_can_pay_it(
+    coop: CollectingCoop, canceled_index: int, is_approved_first: bool
+) -> None:
+    appoint_treasurer(coop.env.net, "cara", until_ms=1)
+    carts = [coop.check_out(anna=1, bert=1) for _ in range(2)]
+    for cart in carts:
+        coop.import_transfer(cart, 2_380)
+    canceled = carts[canceled_index]
+    set_time(coop.env, "2028-01-05T09:00Z")
+    coop.env.send_event("anna", canceled.orders["anna"], "cancel")
+    if is_approved_first:
+        coop.env.send_event("anna", canceled.orders["anna"], "refund")
+    coop.run("anna", schemas.ConfirmRemittance, member="bert", amount="11.90")
+    if not is_approved_first:
+        coop.env.send_event("anna", canceled.orders["anna"], "refund")
+    coop.run("bert", schemas.RefundJointPayment, reference=canceled.reference)
+    assert (coop.get_balance(canceled), coop.get_debt("anna")) == (0, 0)
+
+
 def test_earlier_statement_cannot_be_paid_directly(coop: CollectingCoop) -> None:
     coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
     set_time(coop.env, "2028-01-05T09:00Z")

@@ -219,6 +219,7 @@ def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[Memb
     for _index in range(MAX_STATEMENT_MONTHS):
         month -= 89 if month % 100 == 1 else 1  # YYYYMM
         run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month), coop_books)
+        run = billing_statements.select_due(context, run)
         period = format_month(month)
         path = f"/admin/treasury/statement?period={period}"
         count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
