@@ -16,7 +16,7 @@ from coopnode.common import units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.node.inventory.operations import get_listing_price
-from coopnode.node.inventory.price_schedules import get_basis
+from coopnode.node.inventory.price_schedules import BEFORE_SALE, get_basis
 from coopnode.node.storage.tables.inventory import to_level
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import unpack
@@ -156,7 +156,7 @@ class ImportDiff:
             kind = "changed"
             before = unpack(pair.published)
             after = unpack(pair.drafted)
-            self._check_price(pair.key, before, after)
+            self._check_price(pair.key, *_reveal_regular_prices(before, after))
             self._check_size(pair.key, before, after)
             self._check_identity(pair.key, before, after)
         self._counts[kind] += 1
@@ -362,6 +362,22 @@ class ImportDiff:
         return self._findings[finding] == 1
 
 
+def _reveal_regular_prices(before: ListingRecord, after: ListingRecord) -> tuple[ListingRecord, ListingRecord]:
+    """Put the regular prices in place of a sale price that stays the same, and would hide their change."""
+    if BEFORE_SALE not in before or BEFORE_SALE not in after or before["price_minor"] != after["price_minor"]:
+        return before, after
+    return _end_sale(before), _end_sale(after)
+
+
+def _end_sale(listing: ListingRecord) -> ListingRecord:
+    (_, regular_minor), *_tiers = listing["before_sale"]
+    regular = listing.copy()
+    regular["price_minor"] = regular_minor
+    regular.pop("before_sale")
+    regular.pop("regular_price_minor", None)
+    return regular
+
+
 def _get_size(listing: ListingRecord) -> units.BaseAmount | None:
     """Return how much one unit of sale contains, or None if that is not stated as a measure."""
     unit = units.UNITS_BY_CODE.get(listing.get("unit", ""))
@@ -381,7 +397,8 @@ def _describe_example(sku: bytes, before: str, after: str) -> Message:
 
 
 def _describe_change(pair: RecordDiff, kind: ListingChangeKind) -> ListingChange:
-    before, after = ({} if value is None else unpack(value) for value in (pair.published, pair.drafted))
+    listings: list[ListingRecord] = [{} if value is None else unpack(value) for value in (pair.published, pair.drafted)]
+    before, after = _reveal_regular_prices(*listings)
     change = ListingChange(pair.key.decode(), kind, (after or before)["title"])
     change.price_before = get_listing_price(before)
     change.price = get_listing_price(after)

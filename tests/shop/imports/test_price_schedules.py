@@ -83,6 +83,16 @@ def test_price_list_during_a_sale(shop: ImportingShop, price: str, during: int, 
     assert [get_price_at(shop, "2030-07-03T00:00"), get_price_at(shop, "2030-08-01T00:00")] == [during, after]
 
 
+def test_sale_does_not_hide_an_implausible_regular_price(shop: ImportingShop) -> None:
+    get_price_at(shop, "2030-07-02T00:00")
+    outcome = shop.import_text("sku,title,price\nH,Honey,600.00\n")
+    assert outcome.preview is not None
+    (change,) = outcome.preview.differences
+    assert change.fields == ["price_minor"]
+    assert "from 6.00 EUR to 600.00 EUR" in str(outcome.preview.warnings[0]).replace(" + tax", "")
+    assert not outcome.is_imported
+
+
 @pytest.mark.parametrize(("edited", "during"), [("2030-06-01T00:00", 400), ("2030-07-02T00:00", 550)])
 def test_price_set_by_hand_becomes_the_regular_price(shop: ImportingShop, edited: str, during: int) -> None:
     get_price_at(shop, edited)
