@@ -81,11 +81,25 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
         )
         return
     view = views.build_view(tx, context, standing)
-    yield _("Your standing order costs more") if view.needs_consent else _("Your next order is coming up")
-    yield _("Your standing order will be placed on {moment}.", moment=format_moment(view.order_at_ms, view.time_zone))
+    ordered = [part for part in view.parts if not part.is_already_ordered and (part.late_order_ms or not part.holiday)]
+    needs_consent = any(part.needs_consent for part in ordered)
+    if not ordered:
+        yield _("Your next order is skipped")
+    else:
+        yield _("Your standing order costs more") if needs_consent else _("Your next order is coming up")
+    if not all(part.holiday for part in ordered):
+        moment = format_moment(view.order_at_ms, view.time_zone)
+        yield _("Your standing order will be placed on {moment}.", moment=moment)
     if standing.get_latest_due_date(context.env.now_ms()) != standing.next_date:
         yield _("This site was offline and missed earlier dates, which will not be ordered.")
     for part in view.parts:
+        if part.is_already_ordered:
+            yield _(
+                "You already have an order from {name} for {day}, so no second one will be placed.",
+                name=part.member_name,
+                day=i18n.format_day(part.delivery_date),
+            )
+            continue
         if part.holiday:
             yield part.holiday.describe(part.member_name).translate()
             if part.late_order_ms:
@@ -96,7 +110,7 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
                     "Nothing will be ordered from {name} this time, unless you change the next order date.",
                     name=part.member_name,
                 )
-            continue
+                continue
         agreed, current = (
             total and format_money(total.minor, total.currency) for total in (part.agreed_total, part.current_total)
         )
@@ -117,5 +131,5 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
             for item in part.items:
                 if not item.is_available and not part.is_route:
                     yield _("{label}: {value}", label=item.title, value=_("not available as ordered"))
-    if view.needs_consent:
+    if needs_consent:
         yield _("Nothing is ordered at a higher price until you agree.")

@@ -38,8 +38,10 @@ class StandingPartView(Struct, kw_only=True):
     """Whether this is the consolidated delivery of the other parts."""
     shipping_method: str
     note: str
+    is_already_ordered: bool
+    """Whether the next date is skipped, because an earlier order was moved to its delivery day."""
     holiday: ShopHoliday | None
-    """Set if the seller is closed on the next date."""
+    """Set if the seller is closed on the next date or on its delivery day."""
     late_order_ms: int | None
     """When it is then ordered instead; None if it is skipped."""
     postponed_until_ms: int | None

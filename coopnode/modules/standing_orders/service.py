@@ -38,7 +38,6 @@ from coopnode.shop.buyers import order_history
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
-from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.buyer_automation import MEMBER_SEAT
 
 MAX_STANDING_ORDERS_PER_RUN = 100
@@ -112,7 +111,10 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
             if drafts:
                 _order(tx, context, standing, drafts, was_sent=was_sent)
             day = standing.next_date
-            closed = [] if was_sent else [draft.seller for draft in standing.drafts if draft not in drafts]
+            left_out = [] if was_sent else [draft for draft in standing.drafts if draft not in drafts]
+            closed = [
+                draft.seller for draft in left_out if not views.is_already_ordered(tx, context, standing, draft, day)
+            ]
             postponed = [_postpone(tx, context, standing, seller, day) for seller in dict.fromkeys(closed)]
             standing.postponed = [*standing.postponed, *filter(None, postponed)]
             is_ordered = drafts or was_sent or any(postponed)
@@ -214,8 +216,14 @@ def _prepare_draft(
 
 
 def _list_open_drafts(tx: Transaction, context: NodeContext, standing: StandingOrder) -> list[SellerOrderDraft]:
-    """Leave out the sellers who are on holiday, so that it does not pause their regular customers' orders for good."""
-    drafts = [draft for draft in standing.drafts if not SellerTerms(tx, context, draft.seller).is_on_holiday]
+    """Leave out the sellers who are on holiday now or on the delivery day, or already have an order for that day."""
+    day = standing.next_date
+    drafts = [
+        draft
+        for draft in standing.drafts
+        if not views.find_holiday(tx, context, standing, draft, day, context.env.now_ms())
+        and not views.is_already_ordered(tx, context, standing, draft, day)
+    ]
     is_route_broken = drafts != standing.drafts and any(draft.stops for draft in standing.drafts)
     return [] if is_route_broken else drafts
 
@@ -235,12 +243,15 @@ def _order_postponed(tx: Transaction, context: NodeContext, standing: StandingOr
     due = [part for part in standing.postponed if part.order_at_ms <= now_ms]
     standing.postponed = [part for part in standing.postponed if part not in due]
     for part in due:
-        if SellerTerms(tx, context, part.seller).is_on_holiday:  # They have extended it.
+        drafts = [draft for draft in standing.drafts if draft.seller == part.seller]
+        if any(views.is_already_ordered(tx, context, standing, draft, part.day) for draft in drafts):
+            standing.mark_left_out(part.day)
+        elif any(views.find_holiday(tx, context, standing, draft, part.day, now_ms) for draft in drafts):  # extended
             if later := _postpone(tx, context, standing, part.seller, part.day):
                 standing.postponed.append(later)
             else:
                 standing.mark_left_out(part.day)
-        elif drafts := [draft for draft in standing.drafts if draft.seller == part.seller]:
+        elif drafts:
             _order(tx, context, msgspec.structs.replace(standing, next_date=part.day), drafts, was_sent=False)
 
 

@@ -19,9 +19,14 @@ from coopnode.shop.cart import estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.holidays import ShopHoliday
+from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.shipping.schedules import DeliverySchedule
+
+_OPEN_STATUSES = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
 
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
@@ -59,6 +64,37 @@ def find_schedule(tx: Transaction, context: NodeContext, draft: SellerOrderDraft
     if draft.price_limit is None or draft.price_limit.collector_id is not None:
         return None
     return delivery_days.load_schedules(SellerTerms(tx, context, draft.seller)).get(draft.price_limit.shipping_method)
+
+
+def find_holiday(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date, order_at_ms: int
+) -> ShopHoliday | None:
+    """Return the seller's holiday that includes the time of a date's order, or else its delivery day."""
+    wanted = standing.get_delivery_date(draft, day, find_schedule(tx, context, draft))
+    holidays = SellerTerms(tx, context, draft.seller).holidays
+    return next(
+        (holiday for holiday in holidays if holiday.includes(order_at_ms) or holiday.includes_day(wanted)), None
+    )
+
+
+def is_already_ordered(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date
+) -> bool:
+    """Return whether the buyer or the seller has moved an earlier date's order to the delivery day of *day*."""
+    wanted = standing.get_delivery_date(draft, day, find_schedule(tx, context, draft))
+    rows = (_find_order(tx, context, standing, draft, past) for past, _ in standing.history if past < day)
+    return bool(wanted) and any(
+        get_delivery_day(load_order(tx, row.thread_id))[0] == wanted
+        for row in rows
+        if row is not None and row.status in _OPEN_STATUSES
+    )
+
+
+def _find_order(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date
+) -> OrderRow | None:
+    side = OrderSide.BUYER.value if standing.owner == MEMBER else GUEST_SIDE
+    return tx.table(OrderTable).get(models.get_thread_id(context, standing, draft, day), side)
 
 
 def find_late_order_ms(
@@ -105,9 +141,8 @@ def _build_part(
     else:
         items, current = _estimate(tx, context, standing, draft, customer_id)
     wanted = standing.get_delivery_date(draft, day, schedule)
-    holidays = SellerTerms(tx, context, draft.seller).holidays
     order_at_ms = max(standing.order_at_ms, standing.get_order_time_ms(day))  # a late notice postpones the order
-    holiday = next((holiday for holiday in holidays if holiday.includes(order_at_ms)), None)
+    holiday = find_holiday(tx, context, standing, draft, day, order_at_ms)
     return StandingPartView(
         member=draft.seller.hex(),
         member_name=CatalogReader(tx, context).get_member_name(draft.seller),
@@ -121,6 +156,7 @@ def _build_part(
         or date.fromisoformat(wanted) in schedule.list_open_days(standing.get_order_time_ms(day)),
         weekdays=() if schedule is None else schedule.weekdays,
         weekday=date.fromisoformat(wanted).isoweekday() if wanted else 0,
+        is_already_ordered=is_already_ordered(tx, context, standing, draft, day),
         holiday=holiday,
         late_order_ms=find_late_order_ms(tx, context, standing, draft.seller, day, order_at_ms) if holiday else None,
         postponed_until_ms=next((part.order_at_ms for part in standing.postponed if part.seller == draft.seller), None),
@@ -138,8 +174,7 @@ def _is_awaiting_approval(
     last_day = max((day for day, outcome in standing.history if outcome is models.Outcome.ORDERED), default=None)
     if last_day is None:
         return False
-    side = OrderSide.BUYER.value if standing.owner == MEMBER else GUEST_SIDE
-    row = tx.table(OrderTable).get(models.get_thread_id(context, standing, draft, last_day), side)
+    row = _find_order(tx, context, standing, draft, last_day)
     return row is not None and row.status == OrderStatus.QUOTED
 
 
@@ -157,7 +192,9 @@ def _estimate(
     destination = standing.request_fields | (
         {"postcode": address.postcode, "region": address.region} if address else {}
     )
-    first, *others = estimate.estimate_cart(tx, context, cart, destination, customer_id=customer_id)
+    first, *others = estimate.estimate_cart(
+        tx, context, cart, destination, customer_id=customer_id, ignore_holidays=True
+    )
     items = []
     for line in (line for part in (first, *others) for line in part.lines):
         title = (line.listing or {}).get("title", line.item.sku)

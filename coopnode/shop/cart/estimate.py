@@ -140,10 +140,12 @@ def estimate_cart(
     destination: RecordBody,
     *,
     customer_id: bytes | None = None,
+    ignore_holidays: bool = False,
 ) -> tuple[SellerEstimate, ...]:
     """Return per-seller estimates in cart order. *destination* holds the address fields of a quote request.
 
     *customer_id* is the member or company that buys, whose discounts, contract prices and tax exemption apply.
+    *ignore_holidays* prices an order that is placed once the seller is back.
     """
     estimates: list[SellerEstimate] = []
     destination = {**_add_region(destination), "named_taxes": True}
@@ -154,6 +156,8 @@ def estimate_cart(
     for seller in dict.fromkeys(item.seller for item in cart.items):
         items = [item for item in cart.items if item.seller == seller]
         terms = SellerTerms(tx, context, seller)
+        if ignore_holidays:
+            terms.holidays = []
         buyer = None if customer_id is None else terms.get_discount_buyer(customer_id)
         method = cart.shipping_methods.get(seller, "")
         parts = _estimate_seller(

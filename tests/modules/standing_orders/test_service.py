@@ -39,6 +39,7 @@ from coopnode.shop.buyers import order_history, personal_data
 from coopnode.shop.buyers.guests import retention
 from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
+from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping.rpc_schemas import SetHoliday
@@ -436,6 +437,52 @@ def test_sellers_holiday_skips_a_date_without_pausing(site: Site) -> None:
     for moment in ("2027-03-29 14:00Z", "2027-04-04 12:00Z", "2027-04-05 14:00Z"):
         site.run_at(moment)
     assert [day for _status, _total, day in site.list_sales()] == ["2027-03-23", "2027-04-06"]
+
+
+def test_holiday_on_the_delivery_day_skips_an_order_that_leaves_before_it(site: Site) -> None:
+    site.start_as_consumer()
+    site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-30", last_day="2027-03-31")
+    ((_recipient, subject, text),) = site.run_at("2027-03-27 04:00Z")
+    assert (subject, "will be placed" in text) == ("Your next order is skipped", False)
+    assert "is closed from Tue, 30 Mar 2027" in text
+    site.run_at("2027-03-29 04:00Z")
+    assert (site.list_sales(), site.view().history) == ([FIRST], [("2027-03-29", "skipped")])
+
+
+@pytest.mark.parametrize("case", ["open", "closed on the order date", "moved during the holiday"])
+def test_day_to_which_an_earlier_order_was_moved_gets_no_second_one(site: Site, case: str) -> None:
+    def move() -> None:
+        site.shop.net.run_operation("anna", rpc(UpdateOrders), orders=["2027-00002"], action="move", new_date=day)
+        site.shop.post.deliver_all()
+
+    day = "2027-04-09"
+    site.start_as_consumer()
+    site.edit(weekdays={site.view().parts[0].member: 5})
+    site.run_at("2027-03-27 04:00Z")
+    site.run_at("2027-03-29 04:00Z")
+    if case != "open":
+        site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-04-02", last_day="2027-04-05")
+    if case != "moved during the holiday":
+        move()
+    ((_recipient, _subject, text),) = site.run_at("2027-04-03 04:00Z")
+    site.run_at("2027-04-05 04:00Z")
+    if case == "moved during the holiday":
+        move()
+    else:
+        assert "You already have an order from anna for Fri, 9 Apr 2027" in text
+    for moment in ("2027-04-06 06:00Z", "2027-04-10 04:00Z", "2027-04-12 04:00Z"):
+        site.run_at(moment)
+    assert [sale[2] for sale in site.list_sales()] == ["2027-03-23", day, "2027-04-16"]
+    assert site.view().history[1] == ("2027-04-05", "skipped")
+
+
+def test_notice_of_a_postponed_order_names_a_higher_price(site: Site) -> None:
+    site.start_as_consumer()
+    site.edit(weekdays={site.view().parts[0].member: 5})
+    site.shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
+    site.shop.net.run_operation("anna", rpc(SetHoliday), first_day="2027-03-27", last_day="2027-03-30")
+    ((_recipient, _subject, text),) = site.run_at("2027-03-28 12:00Z")
+    assert "€6.00 instead of €5.00" in text
 
 
 def close_on_the_order_date(site: Site) -> str:
