@@ -267,7 +267,7 @@ def _spread_remittance(
 ) -> Counter[bytes]:
     """Return each order's part of a payment, up to what is *available*. What the orders owe is paid first, in turn.
 
-    So a collector who keeps a buyer's refund back still holds it for that buyer's order.
+    So a collector who withholds a buyer's refund still holds it for that buyer's order.
     """
     parts = Counter[bytes]()
     for thread_id, available_minor in available.items():
