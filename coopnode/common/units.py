@@ -117,7 +117,7 @@ _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
     ("XCR", None, 0, "crate crates kasten kiste kisten caisse caisses cageot cageots steige steigen"),
     ("XCS", None, 0, "case cases"),
     ("XPU", None, 0, "tray trays schale schalen barquette barquettes plateau plateaux"),
-    ("XPJ", None, 0, "punnet punnets schälchen körbchen"),
+    ("XPJ", None, 0, "punnet punnets schälchen körbchen casseau casseaux"),
     ("XBJ", None, 0, "bucket buckets eimer seau seaux"),
     ("XJY", None, 0, "jerrican jerricans canister canisters kanister bidon bidons"),
     ("XNT", None, 0, "net nets netz netze filet filets"),

@@ -118,7 +118,7 @@ def format_item_quantity(item: TripItem) -> str:
 
 def describe_unfulfilled(item: UnfulfilledItem) -> str:
     """Explain why a shopping plan does not buy an item in full."""
-    if item.match.choices:
+    if item.match.is_missing and not item.match.is_unavailable:
         return _("Choose a product for this item first.")
     labels = {
         ShortfallReason.NO_OFFER: _("Currently unavailable, or no price is listed."),

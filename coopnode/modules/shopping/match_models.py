@@ -221,6 +221,12 @@ class LineMatch:
         """The alternatives for a missing line that do not contradict it, so that the buyer may have meant one."""
         return tuple(product for product in self.alternatives if product.is_plausible and self.is_missing)
 
+    @property
+    def is_unavailable(self) -> bool:
+        """Whether a missing line is sold out or has nothing on offer, rather than merely being worded differently."""
+        is_sold_out = any(item.is_plausible and MatchReason.SOLD_OUT in item.reasons for item in self.products)
+        return self.is_missing and not self.choices and (is_sold_out or not self.alternatives)
+
     def _is_related(self, product: MatchedProduct) -> bool:
         """Search also finds gloves for "bike lock", by their category."""
         title = fold_text(product.best_offer.listing["title"])

@@ -44,11 +44,13 @@ class ShoppingList:
     quantities_milli: Mapping[str, int] = field(default_factory=dict)
     """What the buyer wants instead of a line's own quantity, in the same unit. Keyed by the line's text."""
 
-    def parse_lines(self) -> list[ShoppingListLine]:
-        """Parse the list. Raises InvalidInputError if it is too long."""
+    def parse_lines(self, country: str = "") -> list[ShoppingListLine]:
+        """Parse the list, with the measures of the shop's *country*. Raises InvalidInputError if it is too long."""
         parsed_lines = parse.parse_list(self.text, MAX_LIST_ITEMS)
         if len(parsed_lines) > MAX_LIST_ITEMS:
             raise InvalidInputError("A list can have at most {limit} items.", limit=MAX_LIST_ITEMS)
+        if country == "CA":
+            parsed_lines = list(map(parse.read_livres_as_pounds, parsed_lines))
         return list(map(self._apply_quantity, parsed_lines))
 
     def _apply_quantity(self, line: ShoppingListLine) -> ShoppingListLine:

@@ -36,6 +36,7 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.runtime.module_services import ModuleService
 from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts.pricing import open_catalog
@@ -79,7 +80,8 @@ class ShoppingService(ModuleService[NodeRuntime]):
         Shops that are on holiday now, when they would get the order, or on the day of *departure* are left out.
         Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
         """
-        lines = await asyncio.to_thread(shopping_list.parse_lines)
+        country = await self.node.read(get_shop_country, self.node.context)
+        lines = await asyncio.to_thread(shopping_list.parse_lines, country)
         busy = Message("Too many shopping lists are being processed. Try again in a moment.")
         matches: list[LineMatch] = []
         with self._queued.hold(current_client.get(), Quota(MAX_QUEUED_LISTS, MAX_QUEUED_LISTS), busy):

@@ -14,7 +14,9 @@ from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping import service as shopping
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.pages import trips
+from coopnode.modules.shopping.parser.models import LineQuantity
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
+from coopnode.node.runtime.rpc_schemas import ProfileInput, SetProfile
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser
@@ -55,6 +57,23 @@ async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
     assert "Hexagon bolt M8 x 40, box of 50" in page.text
     assert "Currently unavailable" in page.text
     assert shopping_models.decode_list_link(encoded_list(page)) == ShoppingList(SHOPPING_LIST)
+
+
+async def test_line_with_products_on_offer_is_not_called_unavailable(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, text="flour sifter"))
+    assert "No exact match" in page.text
+    assert "Currently unavailable" not in page.text
+
+
+async def test_livre_is_a_pound_in_canada(shop: RunningNode) -> None:
+    text = "une livre de beurre\n2 Livres de carottes\nune demi-livre de bacon\nbœuf 3livres\n500 g de pois livrés"
+    quantities = [line.quantity for line in ShoppingList(text).parse_lines("CA")]
+    pounds = [LineQuantity(milli, "LBR") for milli in (1_000, 2_000, 500, 3_000)]
+    assert quantities == [*pounds, LineQuantity(500_000, "GRM")]
+
+    assert "1500" in parse_page(await post_list(shop, text="3 livres de farine")).attribute_values("input", "value")
+    await shop.node.execute(SetProfile(ProfileInput(name="The Mill", country="CA")))
+    assert "3" in parse_page(await post_list(shop, text="3 livres de farine")).attribute_values("input", "value")
 
 
 async def test_list_and_cart_show_declared_allergens(shop: RunningNode) -> None:

@@ -28,6 +28,7 @@ from coopnode.node.server.middleware import fair_queue
 from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.shop_country import get_shop_country
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.pages.session import BuyerAuth
 from coopnode.shop.cart.pages.cart import get_campaign_id, load_cart, parse_cart_item, save_cart
@@ -111,7 +112,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 async def read_list(services: WebServices, request: web.Request, form: MultiForm) -> ShoppingList:
     """Parse a posted list. For a signed-in member or buyer, save its choices and add those saved earlier."""
     node = services.node
-    shopping_list = await asyncio.to_thread(parse_list_form, form)
+    country = await node.read(get_shop_country, node.context)
+    shopping_list = await asyncio.to_thread(parse_list_form, form, country)
     if await AdminAuth(node).is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
         account_id = operations.MEMBER_ACCOUNT
     elif session := await BuyerAuth(node).find_session(request):
@@ -160,7 +162,7 @@ async def read_multi_form(request: web.Request) -> MultiForm:
     return form.texts | {name: [models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()}
 
 
-def parse_list_form(form: MultiForm) -> ShoppingList:
+def parse_list_form(form: MultiForm, country: str = "") -> ShoppingList:
     """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
     link = _get_text(form, "list")
     text = _get_text(form, "text")
@@ -171,7 +173,7 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
         shopping_list = replace(shopping_list, text=_get_text(form, "file"))
     if not shopping_list.text.strip():
         raise InvalidInputError("Enter the items you need, one per line.")
-    for index, line in enumerate(shopping_list.parse_lines()):
+    for index, line in enumerate(shopping_list.parse_lines(country)):
         if (preference := _read_choice(form, index)) is not None:
             shopping_list = shopping_list.with_preference(line, preference)
         if milli := _read_quantity(form, index, models.get_line_quantity(line).milli):

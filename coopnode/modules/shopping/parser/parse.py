@@ -29,6 +29,7 @@ MAX_BYTES = 20_000
 
 _EDGE_PUNCTUATION = " ,;:-\u2013\u2014=+.!?"
 """Punctuation left at the ends after a quantity is removed."""
+_LIVRE = re.compile(r"(?<![^\W\d])livres?\b", re.IGNORECASE)
 _CODE_AND_COUNT = re.compile(r"([0-9]{8,14})\s*[,;|\s]\s*([0-9]{1,4})")
 """Barcode scanner output: "4006381333931,5"."""
 _COURTESY = re.compile(
@@ -95,6 +96,16 @@ def parse_list(text: str, max_items: int = MAX_LINES) -> list[ShoppingListLine]:
         (entry, _parse_item(entry.raw, entry.text) if entry.is_clean else parse_line(entry.text)) for entry in entries
     )
     return [replace(line, raw=entry.raw) for entry, line in parsed if line is not None]
+
+
+def read_livres_as_pounds(line: ShoppingListLine) -> ShoppingListLine:
+    """Return a line with the quantity that it has in Canada, where a "livre" is a pound rather than 500 g."""
+    if line.quantity is None or line.quantity.unit != "GRM" or not _LIVRE.search(line.raw):
+        return line
+    in_pounds = parse_line(_LIVRE.sub("lb", line.raw))
+    if in_pounds is None or in_pounds.quantity is None or in_pounds.quantity.unit != "LBR":
+        return line
+    return replace(line, quantity=in_pounds.quantity, pack_size=in_pounds.pack_size)
 
 
 def _too_long_error() -> InvalidInputError:
