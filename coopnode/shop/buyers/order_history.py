@@ -33,9 +33,10 @@ def add_checkouts(
         return list(access_tokens)
     for token in access_tokens:
         try:
-            first = checkout.list_checkout_orders(tx, context, token, guests_only=True)[0]
+            orders = checkout.list_checkout_orders(tx, context, token, guests_only=True)
         except NotFoundError:
             continue
+        first = orders[0]
         customer, _language = loading.load_guest_contact(tx, context, first.thread_id)
         is_own = customer.email.lower() == user.email
         if only_own and not is_own:
@@ -45,7 +46,8 @@ def add_checkouts(
         order_notifications.save_access_token(tx, context, checkout_id, token)
         tx.table(BuyerAccountTable).add_checkout(user.account_id, checkout_id, first.created_at_ms)
         if is_own:
-            user = _complete_account(tx, user, customer)
+            for order in orders:  # only those that are shipped have the address
+                user = _complete_account(tx, user, loading.load_guest_contact(tx, context, order.thread_id)[0])
             # Signing in has confirmed it.
             if tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING:
                 tx.table(EmailSubscriptionTable).set_consent(checkout_id, EmailConsent.CONFIRMED)

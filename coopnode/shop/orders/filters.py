@@ -253,11 +253,16 @@ def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]
     """
     items: list[tuple[str, Quantity, str]] = []
     methods = []
+    destination = ""
     for order in orders:
+        if address := order.customer.shipping_address:
+            destination = address.postcode or address.city
         if not order.is_combined_delivery:
             items += [(order.member, quantity, sku) for sku, quantity in order.wanted_items if sku]
             if order.shipping_method and not order.collector:
                 methods.append(("shipping_method", f"{order.member}:{order.shipping_method.name}"))
+    if destination:  # without one, the cart offers no delivery within a radius
+        methods.append(("near", destination))
     fields = get_cart_fields(items)
     return fields + methods if fields else []
 

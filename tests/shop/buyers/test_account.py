@@ -6,10 +6,11 @@ from coopnode.common.logging import redact_text
 from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
 from tests.shop.orders.guest_orders import list_orders, run_retention, seller_action
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
-from tests.support.guest_browser import hidden_fields, input_elements
+from tests.support.guest_browser import CUSTOMER, hidden_fields, input_elements, member_ids
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
@@ -127,6 +128,22 @@ async def test_only_the_accounts_own_address_needs_no_confirmation(shop: Running
     await buy_flour(gil, EVE)
     (email,) = await take_emails(shop)
     assert "Block my address" in (await gil.page(find_path(email, "/email/unsubscribe/"))).text
+
+
+async def test_partly_shipped_cart_saves_its_address_and_repeats_its_delivery(shop: RunningNode) -> None:
+    await shop.node.execute(SetShippingMethod("Bike", 100, "EUR", within_m=5_000))
+    members = await member_ids(shop)
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    await gil.add_to_cart((members["Corner Shop"], "f", 1))
+    delivery = {"shipping_method": f"{members['The Mill']}:Bike", "near": CUSTOMER["shipping_postcode"]}
+    await gil.post("/cart", {"add": f"{members['The Mill']}:2:w1", **delivery})
+    assert (await gil.check_out(email=GIL)).status == 303
+
+    assert CUSTOMER["shipping_street"] in (await gil.page("/account/addresses")).text
+    page = await gil.page("/account")
+    await gil.post("/cart", [(row["name"], row["value"]) for row in input_elements(page) if row.get("name")])
+    assert CUSTOMER["shipping_postcode"] in (await gil.page("/cart")).attribute_values("input", "value")
 
 
 async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:
