@@ -64,7 +64,7 @@ _PENCE = re.compile(r"([0-9]{1,3}) ?p")
 _NUMBER = re.compile(r"[0-9]+(?:[., '][0-9]+)*")
 _FIGURE = re.compile(r"(?P<sign>-?)(?P<number>\+?[.,]?[0-9](?:[0-9.,' ]*[0-9])?) ?(?P<magnitude>[A-Za-z]*)")
 _MONEY = re.compile(
-    r"(?P<before>[€£]|[A-Z]{3})? ?(?P<amount>.{1,60}?) ?(?P<after>[€£]|(?<![A-Za-z])(?!Mio|Mrd)[A-Za-z]{3})?"
+    r"(?P<before>[€£$]|[A-Z]{3})? ?(?P<amount>.{1,60}?) ?(?P<after>[€£$]|(?<![A-Za-z])(?!Mio|Mrd)[A-Za-z]{3})?"
 )
 _MAGNITUDES = {"k": 3, "K": 3, "M": 6, "mn": 6, "Mio": 6, "million": 6, "bn": 9, "Mrd": 9, "Md": 9}
 """Powers of ten. "Billion" is left out because it means 10^12 in German and French."""
@@ -128,7 +128,9 @@ def parse_money(text: str, default_currency: str = "") -> tuple[int, str]:
     """Parse "12k EUR" or "€ 1200" into minor units and an ISO 4217 code. Raises InvalidInputError."""
     match = _MONEY.fullmatch(" ".join(text.split()))
     symbol = "" if match is None or (match["before"] and match["after"]) else match["before"] or match["after"]
-    currency = default_currency if symbol is None else _CURRENCY_SYMBOLS.get(symbol, (symbol.upper(),))[0]
+    candidates = (default_currency,) if symbol is None else _CURRENCY_SYMBOLS.get(symbol, (symbol.upper(),))
+    guess = "" if symbol == "$" else candidates[0]  # too many countries have dollars
+    currency = default_currency if default_currency in candidates else guess
     # Without this check, "5 mil" would be 5 units of a currency named MIL.
     if match is None or not currency or (currency != default_currency and not i18n.is_current_currency(currency)):
         raise InvalidInputError("Enter an amount with its currency, such as 1200 EUR.")

@@ -115,7 +115,7 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         if value := get_text(form if name in form else current, name):
             terms[name] = value
     if get_text(form, "budget"):
-        terms["budget_minor"], terms["currency"] = parse_money(form["budget"])
+        terms["budget_minor"], terms["currency"] = parse_money(form["budget"], actor.mailbox.context.config.currency)
     elif "budget" not in form and "currency" in current:
         terms |= {name: current[name] for name in ("budget_minor", "currency")}
     if any(proposal.terms == terms for proposal in pending):

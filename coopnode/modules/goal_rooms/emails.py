@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, parse_locale, use_locale
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.confirmations import CONFIRMATION_EVENT, VALID_DAYS, read_code
@@ -43,21 +43,38 @@ def build_notification(
     rooms = tx.table(GoalRoomTable)
     room_id = notice.thread_id
     seat = int(notice.side.removeprefix(NOTIFICATION_SCOPE) or MEMBER_SEAT)
-    summary = (
-        "" if notice.event_kind in (CONSENT_REQUEST_EVENT, CONFIRMATION_EVENT) else describe_update(notice.event_kind)
-    )
-    details = {"kind": "room", "room": room_id.hex()}
     if seat == MEMBER_SEAT:
+        summary = _summarize(notice)
+        details = {"kind": "room", "room": room_id.hex()}
         if notice.event_kind == RoomNotificationKind.LINK:
             summary = _("A guest's link to a goal room was revoked. Send them the new one, under Participants.")
         page_url = f"{url}/admin/rooms/{room_id.hex()}"
         return build_link_notification(context, notice, summary, page_url, details) if rooms.has_room(room_id) else None
     guest = rooms.get_guest_by_seat(room_id, seat)
-    if guest is None or not (access_token := seats.load_guest_token(tx, context, room_id, seat)):
+    if guest is None:
+        return None
+    with use_locale(parse_locale(guest.language, context.config.language)):
+        return _build_guest_email(tx, context, notice, guest, url)
+
+
+def _summarize(notice: NotificationRow) -> str:
+    return (
+        "" if notice.event_kind in (CONSENT_REQUEST_EVENT, CONFIRMATION_EVENT) else describe_update(notice.event_kind)
+    )
+
+
+def _build_guest_email(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, guest: RoomGuestRow, url: str
+) -> OutgoingNotification | None:
+    room_id = guest.room_id
+    seat = guest.seat
+    if not (access_token := seats.load_guest_token(tx, context, room_id, seat)):
         return None
     if notice.event_kind == CONFIRMATION_EVENT:
         return _build_confirmation(tx, context, notice, guest, url, f"{url}/room/{access_token}")
     label = _("Open the room here (do not share this link):")
+    summary = _summarize(notice)
+    details = {"kind": "room", "room": room_id.hex()}
     email = build_link_notification(context, notice, summary, f"{url}/room/{access_token}", details, link_label=label)
     subscription_id = seats.get_subscription_id(room_id, seat)
     tag = seats.get_invitation_tag(guest)

@@ -213,13 +213,14 @@ def place_order(actor: RoomActor, acceptance: Acceptance, customer: dict[str, An
     tx = actor.mailbox.tx
     context = actor.mailbox.context
     token = acceptance.access_token
+    guest = _find_guest(actor)
     checkout.check_out(
         tx,
         context,
         token,
         [acceptance.draft],
         customer,
-        {},
+        {"language": guest.language} if guest and guest.language else {},
         seat=GUEST_SEAT if is_guest_party(actor.party) else MEMBER_SEAT,
         verified_email=customer["email"].lower() if is_confirmed else "",
     )

@@ -213,7 +213,13 @@ def remove_room(tx: Transaction, context: NodeContext, request: schemas.RemoveRo
 
 
 def create_guest_room(
-    tx: Transaction, context: NodeContext, request: OpenRoomRequest, site_url: str = "", *, verified_email: str = ""
+    tx: Transaction,
+    context: NodeContext,
+    request: OpenRoomRequest,
+    site_url: str = "",
+    *,
+    verified_email: str = "",
+    language: str = "",
 ) -> OpenRoomResponse:
     """Create a room for a guest buyer and return it with their private link. Raises InvalidInputError or NodeError."""
     if not request.name.strip():
@@ -224,6 +230,7 @@ def create_guest_room(
     )
     view = create_room(tx, context, room)
     token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email, verified_email)
+    tx.table(GoalRoomTable).set_guest_language(bytes.fromhex(view.room), seat, language)
     fields = {name: getattr(view, name) for name in RoomResponse.__struct_fields__}
     return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}")
 

@@ -14,7 +14,7 @@ from markupsafe import Markup
 
 from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import translate_message
+from coopnode.common.i18n import get_locale_tag, translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import get_operation_name
 from coopnode.common.schemas import Json
@@ -84,6 +84,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         form = await read_form(request)
         session = await buyer_auth.find_session(request)
         verified_email = session.user.email if session else ""
+        language = get_locale_tag()
         try:
             title, goal = forms.parse_new_room(form)
             invitees = forms.parse_invitees(form)
@@ -93,7 +94,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             new_room = OpenRoomRequest(title=title, invite=tuple(invitees), goal=goal, **fields)
             async with limits.invitations.acquire(request):
                 result = await node.run_action(
-                    lambda tx: operations.create_guest_room(tx, node.context, new_room, verified_email=verified_email)
+                    lambda tx: operations.create_guest_room(
+                        tx, node.context, new_room, verified_email=verified_email, language=language
+                    )
                 )
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
@@ -148,8 +151,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         guest = await require_guest(request)
         form = await read_form(request)
         session = await buyer_auth.find_session(request)
+        language = get_locale_tag()
 
         def perform(tx: Transaction) -> object:
+            seats.require_guest_by_token(tx, request.match_info["token"])  # may have been erased meanwhile
+            tx.table(GoalRoomTable).set_guest_language(guest.room_id, guest.seat, language)
             if account_orders.is_account_order(form, session):
                 return account_orders.accept_offer(tx, node.context, guest, session, form)
             if form.get("action") == "set_email":

@@ -51,6 +51,7 @@ def issue_guest_token(
         guest = replace(
             guest,
             is_replacement=True,
+            language=previous.language,
             is_email_from_link=previous.is_email_from_link,
             email_entered_by=previous.email_entered_by if email and email == previous.email else "",
         )

@@ -64,6 +64,8 @@ class RoomGuestRow:
     """The users who entered the address or could have, separated by spaces."""
     is_replacement: bool = False
     """Whether the guest has had another link before."""
+    language: str = ""
+    """The language tag of the page on which the guest last did something; empty if unknown."""
 
     @property
     def has_link(self) -> bool:
@@ -242,19 +244,25 @@ class GoalRoomTable(FeatureTable):
             email_entered_by=guest.email_entered_by,
             is_replacement=guest.is_replacement,
         )
+        self.set_guest_language(guest.room_id, guest.seat, guest.language)
+
+    def set_guest_language(self, room_id: bytes, seat: int, language: str) -> None:
+        """Store the language of a guest's emails and orders."""
+        self._upsert("room_guest_languages", {"room": room_id, "seat": seat}, language=language)
 
     def _select_guests(self, clauses: str, values: tuple[object, ...] = ()) -> list[RoomGuestRow]:
         rows = self._execute(
             "SELECT token_hash, room, seat, encrypted_token, email, coalesce(shown_to, ''), is_email_from_link,"
-            " coalesce(email_entered_by, ''), is_replacement"
-            f" FROM room_guests LEFT JOIN room_link_holders USING (token_hash, room, seat) {clauses}",
+            " coalesce(email_entered_by, ''), is_replacement, coalesce(language, '')"
+            " FROM room_guests LEFT JOIN room_link_holders USING (token_hash, room, seat)"
+            f" LEFT JOIN room_guest_languages USING (room, seat) {clauses}",
             values,
         )
         return [
             RoomGuestRow(
-                token_hash, room_id, seat, encrypted_token, email, shown_to, bool(is_from_link), users, bool(is_new)
+                token_hash, room_id, seat, token, email, shown_to, bool(by_link), users, bool(is_new), language
             )
-            for token_hash, room_id, seat, encrypted_token, email, shown_to, is_from_link, users, is_new in rows
+            for token_hash, room_id, seat, token, email, shown_to, by_link, users, is_new, language in rows
         ]
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
@@ -271,7 +279,7 @@ class GoalRoomTable(FeatureTable):
 
     def delete_guest(self, room_id: bytes, seat: int) -> None:
         """Delete a guest's access token and email address."""
-        for table in ("room_guests", "room_link_holders"):
+        for table in ("room_guests", "room_link_holders", "room_guest_languages"):
             self._execute(f"DELETE FROM {table} WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_all_guests(self) -> list[RoomGuestRow]:
@@ -385,6 +393,7 @@ class GoalRoomTable(FeatureTable):
             "room_deliveries",
             "room_guests",
             "room_link_holders",
+            "room_guest_languages",
             "room_offers",
             "room_file_parts",
             "room_reminders",

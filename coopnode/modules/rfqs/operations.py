@@ -53,7 +53,7 @@ def add_rfq(tx: Transaction, context: NodeContext, request: schemas.AddRfq) -> s
         if lines.strip():
             fields[name] = lines.strip().replace("\r\n", "\n")
     if request.budget.strip():
-        fields["budget_minor"], fields["currency"] = parse_money(request.budget)
+        fields["budget_minor"], fields["currency"] = parse_money(request.budget, context.config.currency)
     if line.quantity is not None:
         fields |= {"quantity_milli": line.quantity.milli, "unit": line.quantity.unit}
     key = postings.derive_rfq_key(title)

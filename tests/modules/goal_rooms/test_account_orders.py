@@ -64,6 +64,22 @@ async def test_personal_account_orders_without_a_link(shop: RunningNode) -> None
     assert "Quay 2" in (await gil.page(path)).attribute_values("input", "value")
 
 
+async def test_room_and_order_emails_are_in_the_language_of_the_guest(shop: RunningNode) -> None:
+    french = {"Accept-Language": "fr-CA"}
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(EMAIL)
+    form = {"goal": "Potager", "budget": "1 500,50", "name": "Gil", "email": EMAIL}
+    await gil.post("/goal", form | {"invite": shop.node.context.member_id.hex()}, **french)
+    (room,) = (await shop.node.execute(ListRooms())).rooms
+    await shop.node.execute(PerformRoomAction(room.room, "comment", {"text": "Volontiers"}))
+    (update,) = await take_emails(shop)
+    assert "espace projet" in update["Subject"]
+
+    path, form = await open_offer(gil)
+    await gil.post(path, form | CONTACT, **french)
+    assert any(email["Subject"].startswith("Confirmation de commande") for email in await take_emails(shop))
+
+
 async def test_guest_orders_in_the_name_of_a_business(shop: RunningNode) -> None:
     gil = BuyerBrowser(shop)
     path, form = await open_offer(gil)

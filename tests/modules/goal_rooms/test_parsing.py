@@ -105,7 +105,8 @@ def test_magnitude_outside_rooms_is_rejected(parse: Any) -> None:
 def test_currency_may_precede_or_follow_the_amount() -> None:
     texts = ("€ 4500", "4,5k€", "CHF 12.50", "2 Mio eur")
     assert list(map(parse_money, texts)) == [(450_000, "EUR")] * 2 + [(1_250, "CHF"), (200_000_000, "EUR")]
-    for text in ("12", "2 Mio", "1.2345 EUR", "-5 EUR", "EUR 5 USD", "5 mil", "12 mio", "900 Tsd", "1.2340 JPY"):
+    assert parse_money("1 500,50 $", "CAD") == parse_money("$1500.50", "CAD") == (150_050, "CAD")
+    for text in ("12", "$12", "2 Mio", "1.2345 EUR", "-5 EUR", "EUR 5 USD", "5 mil", "12 mio", "900 Tsd", "1.2340 JPY"):
         with pytest.raises(InvalidInputError):
             parse_money(text)
 
