@@ -41,7 +41,7 @@ def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -
     output = member.invoke("rfq", "list").stdout
     assert "Basel" in output.partition("Help offered:")[0]
     assert "connecting tills" in output.partition("Help offered:")[2]
-    assert "such as 1200 EUR" in member.run_failing("rfq", "add", "rye", "--budget", "much")
+    assert "is not a number" in member.run_failing("rfq", "add", "rye", "--budget", "much")
     assert "too many decimals: EUR allows 2" in member.run_failing("rfq", "add", "rye", "--budget", "1.234567 EUR")
 
 

@@ -130,20 +130,19 @@ async def test_only_the_accounts_own_address_needs_no_confirmation(shop: Running
     assert "Block my address" in (await gil.page(find_path(email, "/email/unsubscribe/"))).text
 
 
-async def test_partly_shipped_cart_saves_its_address_and_repeats_its_delivery(shop: RunningNode) -> None:
-    await shop.node.execute(SetShippingMethod("Bike", 100, "EUR", within_m=5_000))
+async def test_address_is_saved_from_any_order_of_a_cart_and_used_to_buy_again(shop: RunningNode) -> None:
     members = await member_ids(shop)
     gil = BuyerBrowser(shop)
     await gil.sign_in(GIL)
-    await gil.add_to_cart((members["Corner Shop"], "f", 1))
-    delivery = {"shipping_method": f"{members['The Mill']}:Bike", "near": CUSTOMER["shipping_postcode"]}
-    await gil.post("/cart", {"add": f"{members['The Mill']}:2:w1", **delivery})
-    assert (await gil.check_out(email=GIL)).status == 303
-
+    await gil.add_to_cart((members["The Mill"], "w1", 2), (members["Corner Shop"], "f", 1))
+    await gil.check_out(email=GIL)  # the first order is picked up, so it has no address
     assert CUSTOMER["shipping_street"] in (await gil.page("/account/addresses")).text
-    page = await gil.page("/account")
-    await gil.post("/cart", [(row["name"], row["value"]) for row in input_elements(page) if row.get("name")])
-    assert CUSTOMER["shipping_postcode"] in (await gil.page("/cart")).attribute_values("input", "value")
+
+    await shop.node.execute(SetShippingMethod("Parcel", 100, "EUR", countries=("CH",)))
+    await shop.wait_for_index()
+    await gil.post("/cart", {"add": f"{members['The Mill']}:2:w1", "shipping_method": f"{members['The Mill']}:Parcel"})
+    await gil.check_out(email=GIL)
+    assert hidden_fields(await gil.page("/account"))["near"] == CUSTOMER["shipping_postcode"]
 
 
 async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:
