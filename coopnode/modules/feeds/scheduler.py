@@ -60,6 +60,8 @@ MAX_POLL_INTERVAL_S = 60.0
 MAX_BACKOFF_S = 6 * 60 * 60
 WEBHOOK_THROTTLE_S = 10
 """Minimum time between webhook-triggered runs of a feed. Coalesces bursts, such as those of a bulk edit."""
+MAX_BUSY_RETRY_S = 60
+"""How long a feed waits, at most, after it has found an import in progress or its file still changing."""
 SALE_REPORT_TIMEOUT_S = 20.0
 """How long the CLI waits for an external shop to confirm a sale. The node keeps trying afterwards."""
 
@@ -82,6 +84,8 @@ class FeedScheduler:
         """For each feed that reads local files: the next poll time and the file's last fingerprint."""
         self._last_webhook_run_ms: dict[str, int] = {}
         """When each feed was last run because of a webhook."""
+        self._postponed_ms: dict[str, int] = {}
+        """When each feed's run last had to be postponed."""
         self._requested_runs: dict[str, tuple[FeedTrigger, bool]] = {}
         """Feed name -> what requested a run, and whether the seller has confirmed the blocked changes."""
 
@@ -109,8 +113,11 @@ class FeedScheduler:
 
     def wake(self, name: str = "", trigger: FeedTrigger = FeedTrigger.WEBHOOK, *, accept: bool = False) -> None:
         """Poll immediately, for example after a feed has changed. With a `name`, also queue a run of that feed."""
-        if name:
+        if name and trigger is FeedTrigger.MANUAL:
             self._requested_runs[name] = trigger, accept
+            self._postponed_ms.pop(name, None)
+        elif name:  # A webhook must not replace the seller's request.
+            self._requested_runs.setdefault(name, (trigger, accept))
         self._wake.set()
 
     async def poll(self) -> float:
@@ -125,6 +132,9 @@ class FeedScheduler:
     async def _poll_feed(self, row: FeedRow) -> float:
         config = models.load_permitted_config(row.settings, is_tenant=self._host.context.is_tenant)
         now_ms = self._host.context.env.now_ms()
+        retry_s = min(config.interval_s, MAX_BUSY_RETRY_S)
+        if 0 <= (waited_s := (now_ms - self._postponed_ms.get(row.name, 0)) / 1_000) < retry_s:
+            return retry_s - waited_s
         request = self._requested_runs.get(row.name)
         if request is not None and request[0] is FeedTrigger.WEBHOOK:
             throttle_s = WEBHOOK_THROTTLE_S + (self._last_webhook_run_ms.get(row.name, 0) - now_ms) / 1_000
@@ -143,7 +153,12 @@ class FeedScheduler:
             try:
                 await self.run(name, trigger, accept=accept)
             except (FileStillChangingError, import_pipeline.ImportInProgressError):
-                self._requested_runs[name] = trigger, accept  # retry the requested run at the next poll
+                self._postponed_ms[name] = self._host.context.env.now_ms()
+                # With any other trigger, the feed is still due.
+                if trigger is FeedTrigger.MANUAL:
+                    self._requested_runs[name] = trigger, accept
+                elif trigger is FeedTrigger.WEBHOOK:
+                    self.wake(name)
             except NodeError as error:
                 log.info("Cannot read feed %s: %s", name, error)
             except Exception:  # a feed error must not stop the node
@@ -199,9 +214,10 @@ class FeedScheduler:
     async def run(
         self, name: str, trigger: FeedTrigger, *, dry_run: bool = False, accept: bool = False
     ) -> FeedRunResult:
-        """Fetch a feed's source, publish the changes and return the log entry. Raises NotFoundError.
+        """Fetch a feed's source, publish the changes and return the log entry.
 
         A dry run changes nothing, not even the log. `accept` confirms the changes that the safety checks last blocked.
+        Raises NotFoundError, or FileStillChangingError or ImportInProgressError if it should be tried again later.
         """
         async with self._feed_locks[name]:
             row = await self._host.read(require_feed, name)
@@ -212,11 +228,7 @@ class FeedScheduler:
             run = FeedRunResult(started_ms, trigger)
             try:
                 run, row = await self._sync(row, run, accepted=accepted, dry_run=dry_run)
-            except (FileStillChangingError, import_pipeline.ImportInProgressError):
-                if trigger is FeedTrigger.MANUAL:
-                    raise
-                return run  # the feed stays due
-            except StorageError:
+            except (FileStillChangingError, import_pipeline.ImportInProgressError, StorageError):
                 raise
             except Exception as error:
                 run = structs.replace(run, status=FeedRunStatus.FAILED, error_message=_describe_failure(name, error))

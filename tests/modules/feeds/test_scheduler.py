@@ -18,7 +18,7 @@ from coopnode.modules.feeds import file_source, safety_checks
 from coopnode.modules.feeds.hooks import list_warnings
 from coopnode.modules.feeds.operations import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, PauseFeed, RemoveFeed
-from coopnode.modules.feeds.run_log import FeedRunStatus
+from coopnode.modules.feeds.run_log import FeedRunStatus, FeedTrigger
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.node.inventory.rpc_schemas import AddListing, ChangeStock, GetInventoryItem
@@ -278,6 +278,37 @@ async def test_feed_run_and_import_are_mutually_exclusive(member: FeedHarness) -
         for _ in range(3):
             await member.tick(60)  # The scheduler retries later.
     assert member.run_log() == []
+
+
+@pytest.mark.parametrize("trigger", [FeedTrigger.SCHEDULE, FeedTrigger.WEBHOOK, FeedTrigger.MANUAL])
+async def test_feed_waits_between_downloads_during_an_import(member: FeedHarness, trigger: FeedTrigger) -> None:
+    downloads = []
+
+    async def shop(request: web.Request) -> web.Response:
+        downloads.append(request)
+        return web.Response(text=HEADER + "a,Apple,1.00,1\n")
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/stock.csv")
+        if trigger is not FeedTrigger.SCHEDULE:
+            member.scheduler.wake("till", trigger)
+        with import_pipeline.acquire_import_lock(member.context.data_dir):
+            for _ in range(3):
+                await member.tick(1)
+        assert len(downloads) == 1
+        await member.tick(60)
+    assert [(run.trigger, run.new) for run in member.run_log()] == [(trigger, 1)]
+
+
+async def test_webhook_does_not_replace_the_sellers_confirmation(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(30)))
+    await member.run_feed()
+    member.write_csv(*make_rows(30, price="1.00"))
+    assert (await member.run_feed()).status is FeedRunStatus.NEEDS_CONFIRMATION
+    member.scheduler.wake("till", FeedTrigger.MANUAL, accept=True)
+    member.scheduler.wake("till")
+    await member.tick()
+    assert member.run_log()[0].status is FeedRunStatus.PUBLISHED
 
 
 # Input validation
