@@ -51,6 +51,7 @@ from coopnode.shop.invoices.models import (
     PaymentMeans,
     TaxBreakdown,
 )
+from coopnode.shop.orders.amendments.substitutes import find_missing
 from coopnode.shop.orders.amendments.views import get_line_title
 from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
 from coopnode.shop.orders.purchase_order_lines import PurchaseOrderLines
@@ -101,14 +102,26 @@ def build_document(
     return _build_order_document(order, base)
 
 
+def list_lines_to_pack(order: OrderState) -> tuple[tuple[int, Quantity], ...]:
+    """Return the (index, quantity) of the goods still to be shipped, less those for which a substitute is on offer."""
+    missing = find_missing(order)
+    return tuple(
+        (index, quantity)
+        for index, line in enumerate(order.lines)
+        if not is_deposit(line.quoted) and (quantity := line.unfulfilled - missing.get(index, 0))
+    )
+
+
 def build_next_packing_slip(
     order: OrderState, thread_id: bytes, parties: DocumentParties, now_ms: int
 ) -> OrderDocument:
     """Build the packing slip for all that is still to be shipped, so that it can go into the box."""
     number = len(order.shipments) + 1
-    lines = tuple((index, line.unfulfilled) for index, line in enumerate(order.lines) if line.unfulfilled)
+    shipment = OrderShipment(number, ShipmentStatus.READY, list_lines_to_pack(order), {})
     base = _start_document(order, thread_id, DocumentKind.PACKING_SLIP, str(number), parties)
-    return _build_packing_slip(order, OrderShipment(number, ShipmentStatus.READY, lines, {}), base, now_ms)
+    slip = _build_packing_slip(order, shipment, base, now_ms)
+    # Nothing follows this shipment: missing goods are either replaced or canceled.
+    return replace(slip, lines=tuple(replace(line, outstanding=Decimal(0)) for line in slip.lines))
 
 
 def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, parties: DocumentParties) -> Invoice:

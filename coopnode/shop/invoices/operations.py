@@ -223,7 +223,7 @@ def _find_document(
     order = order_operations.load_order(tx, thread_id)
     kind = DocumentKind(kind_name)
     if kind is DocumentKind.PACKING_SLIP and number == schemas.NEXT_SHIPMENT:
-        if any(line.unfulfilled for line in order.lines):
+        if builder.list_lines_to_pack(order):
             return order, kind, number, None
         number = ""
     documents = builder.list_documents(order)

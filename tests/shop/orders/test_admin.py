@@ -313,6 +313,13 @@ async def test_lists_offer_to_accept_waiting_orders(anna: AdminSession, orders: 
     assert done.headers["Location"].startswith(f"{ORDERS}/pick-list?sku=flour")
 
 
+async def test_order_with_nothing_to_pack_gets_no_slip(anna: AdminSession, orders: list[str]) -> None:
+    await anna.node.perform(rpc(ReportShortage), sku="flour", available=0, substitute="salt", orders=[orders[1]])
+    assert "Mill Lane 3" in (await anna.get(f"{ORDERS}/delivery-list")).text
+    slips = await anna.get(f"{ORDERS}/packing-slips")
+    assert (slips.status, "Mill Lane 3" in slips.text) == (200, False)
+
+
 async def test_accept_form_offers_only_what_is_in_stock(anna: AdminSession, orders: list[str]) -> None:
     await anna.node.perform(rpc(SetStock), sku="flour", quantity_milli=1_000)
     path = f"{ORDERS}/{orders[0]}"

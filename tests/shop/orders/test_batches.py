@@ -19,6 +19,7 @@ from coopnode.node.state.stock_ledger import load_quantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.operations import load_document
 from coopnode.shop.orders import indexing, sending
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import (
@@ -266,6 +267,32 @@ def test_lists_leave_out_goods_that_a_substitute_may_replace(shop: OrderEnvironm
     assert [(order["quantity"], order["backordered"]) for order in flour["orders"]] == [(3, 0), (1, 0)]
     goods = {stop["id"]: [item[0] for item in stop["goods"]] for stop in run(shop, GetDeliveryList)["stops"]}
     assert [goods[order] for order in orders] == [["3"], ["1", "1"], []]
+
+
+def read_slip(shop: OrderEnvironment, order: str, number: str = "next") -> list[tuple[str, int, int]]:
+    """Return each line's SKU, its quantity in this shipment, and that still to be shipped."""
+    context = shop.net["anna"].context
+    slip = context.database.read(load_document, context, bytes.fromhex(order), "packing-slip", number)
+    return [(line.sku, int(line.quantity), int(line.outstanding)) for line in slip.lines]
+
+
+def test_slip_for_the_box_leaves_nothing_outstanding(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert read_slip(shop, orders[0]) == [("flour", 3, 0)]
+    shop.send_event("anna", orders[0], "shipment", lines=[[0, 1]])
+    assert read_slip(shop, orders[0], "1") == [("flour", 1, 2)]
+    assert read_slip(shop, orders[0]) == [("flour", 2, 0)]
+
+
+def test_slips_leave_out_goods_that_a_substitute_may_replace(
+    shop: OrderEnvironment, orders: list[str], tmp_path: Path
+) -> None:
+    run(shop, ReportShortage, sku="flour", available=4, substitute="salt")
+    assert read_slip(shop, orders[1]) == [("flour", 1, 0), ("salt", 1, 0)]
+    offer = shop.view_order("bert", orders[1])["pending_amendment"]
+    shop.send_event("bert", orders[1], "accept_amendment", amendment=offer["id"])
+    assert read_slip(shop, orders[1]) == [("flour", 1, 0), ("salt", 4, 0)]
+    open_offline_cli(shop.net, "anna").invoke("order", "packing-slips", str(tmp_path / "slips"))
+    assert len(list((tmp_path / "slips").iterdir())) == 2, "the third order has nothing to pack"
 
 
 def test_shortage_cancels_where_the_substitute_runs_out(shop: OrderEnvironment, orders: list[str]) -> None:

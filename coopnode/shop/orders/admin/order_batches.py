@@ -79,13 +79,15 @@ def _create_print_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(path, **_read_selection(form))
 
     async def show_packing_slips(request: web.Request) -> web.StreamResponse:
-        """Show a packing slip for each stop of the delivery list, in its sequence."""
+        """Show a packing slip for each stop of the delivery list that has goods, in its sequence."""
         query = await parse_order_query(admin.node, request.query)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             stops = get_delivery_list(tx, context, query.to_request(schemas.GetDeliveryList)).stops
             slips = (
-                load_document(tx, context, bytes.fromhex(stop.id), "packing-slip", NEXT_SHIPMENT) for stop in stops
+                load_document(tx, context, bytes.fromhex(stop.id), "packing-slip", NEXT_SHIPMENT)
+                for stop in stops
+                if stop.goods
             )
             return {"sheets": list(map(layout.build_layout, slips)), "failures": []}
 

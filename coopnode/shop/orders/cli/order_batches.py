@@ -175,7 +175,8 @@ def show_delivery_list(state: CliContext, /, *, file: Path | None, labels: bool,
 def save_packing_slips(state: CliContext, /, *, directory: Path, **criteria: Any) -> None:
     """Save a packing slip in DIRECTORY for each order of the delivery list."""
     with state.open_client() as client:
-        stops = client.execute(_parse_query(criteria).to_request(schemas.GetDeliveryList)).stops
+        delivery_list = client.execute(_parse_query(criteria).to_request(schemas.GetDeliveryList))
+        stops = [stop for stop in delivery_list.stops if stop.goods]
         directory.mkdir(parents=True, exist_ok=True)
         for stop in stops:
             slip = client.execute(ExportOrderDocument(stop.id, "packing-slip", NEXT_SHIPMENT, format="pdf"))
