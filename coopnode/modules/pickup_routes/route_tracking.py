@@ -31,7 +31,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.orders import buyer_automation, loading
-from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders.amendments import drafts, substitutes
 from coopnode.shop.orders.automatic_texts import CARRIER_DROPPED
 from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
@@ -211,10 +211,11 @@ def _describe_goods(line: QuoteLine) -> str:
 
 
 def _describe_stop(order: OrderState) -> PickupReport:
+    missing = substitutes.find_missing(order)
     goods = [
-        [_describe_goods(line.quoted), encode_decimal(line.supplied)]
-        for line in order.lines
-        if line.supplied and not is_deposit(line.quoted)
+        [_describe_goods(line.quoted), encode_decimal(quantity)]
+        for number, line in enumerate(order.lines)
+        if not is_deposit(line.quoted) and (quantity := line.supplied - missing.get(number, 0))
     ]
     stop: PickupReport = {
         "member": get_party_member_id(order.seller),

@@ -29,7 +29,7 @@ from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.notifications import order_emails
-from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickList, UpdateOrders
+from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, GetPickList, ReportShortage, UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -179,6 +179,15 @@ def test_route_that_is_no_longer_offered_is_repriced_by_stops(post: FakeTranspor
     post.net.run_operation("hub", rpc(RemovePickupRoute), name="cargo bike")
     act(post, "anna", "cancel")
     assert get_delivery(post)["total"]["minor"] == 500 // 2
+
+
+def test_carrier_does_not_expect_goods_that_a_substitute_may_replace(post: FakeTransport) -> None:
+    order_with_route(post)
+    rye = {"title": "Rye", "price_minor": 250, "currency": "EUR"}
+    post.net.run_operation("anna", rpc(AddListing), sku="rye", listing=rye, quantity_milli=10_000)
+    post.execute("anna", rpc(ReportShortage), sku="flour", available=1, substitute="rye")
+    (delivery,) = post.net.run_operation("hub", rpc(ListRouteDeliveries))["orders"]
+    assert list(map(tuple, delivery["pickups"][0]["goods"])) == [("Flour of anna", 1)]
 
 
 def test_carrier_sees_goods_and_readiness_and_delivery_follows_to_completion(post: FakeTransport) -> None:
