@@ -24,9 +24,13 @@ MIN_SIMILARITY = -1.0
 """The score from which a buyer sees one listing beside another. In log odds: about one chance in four."""
 _WEIGHTS = (-4.9, 1.8, 3.7, -0.3, 2.4, 1.8, -1.8, -1.0, -0.9, -1.5, 0.6)
 """A logistic regression, fitted on the training splits of the benchmark."""
-_CONDITIONS = frozenset(
-    ["damaged", "defective", "defekt", "gebraucht", "occasion", "refurbished", "remanufactured", "renewed", "used"]
+_CONDITION_WORDS = re.compile(
+    r"\b(?:(?P<used>used|second[ -]?hand|pre[ -]?owned|gebraucht|occasion)"
+    r"|(?P<refurbished>refurbished|remanufactured|renewed|reconditioned|generalue?berholt|reconditionne)"
+    r"|(?P<damaged>damaged|defective|open[ -]box|defekt|beschae?digt|b[ -]ware|defectueux|endommage))(?:e[mnrs]?|s)?\b"
 )
+"""In folded text, with German and French endings. The group's name is the condition."""
+_CONDITIONS = frozenset(_CONDITION_WORDS.groupindex)
 _EDITIONS = _CONDITIONS | split_word_list(
     """academic bundle deluxe kit left lite max mini oem plus premium pro refill replacement right set spare ultra
     upgrade xl"""
@@ -77,6 +81,8 @@ def build_profile(listing: ListingDetails) -> ProductProfile:
             models.add(code)
         elif (clause, kind, text) not in brand_terms:
             terms[clause, kind] = (*terms.get((clause, kind), ()), text)
+    description = tokenizer.fold_text(", ".join((title, *listing.get("attributes", {}).values())))
+    words.update(str(match.lastgroup) for match in _CONDITION_WORDS.finditer(description))
     leading_words = tokenizer.split_words(tokenizer.fold_text(title))[:_MAX_BRAND_WORDS]
     joined_text = f"{tokenizer.normalize_code(title)} {mpn}"
     return ProductProfile(
@@ -127,7 +133,7 @@ def is_contradictory(first: ProductProfile, second: ProductProfile) -> bool:
 
     That is so if one is an accessory for the other, is of another brand, or is second-hand.
     """
-    if first.brand not in second.brand + second.joined_text and second.brand not in first.brand + first.joined_text:
+    if not _names_brand(first, second.brand) and not _names_brand(second, first.brand):
         return True
     for accessory, main in ((first, second), (second, first)):
         if main.head_noun != accessory.head_noun and main.head_noun in accessory.terms.get(("for", NAME), ()):
@@ -139,6 +145,10 @@ def list_model_numbers(listing: ListingDetails) -> list[str]:
     """Return a listing's MPN and the first model numbers in its title, as written."""
     codes = [word for word in listing["title"].split() if _is_model_number(tokenizer.normalize_code(word))]
     return list(dict.fromkeys(filter(None, (listing.get("mpn", ""), *codes[:2]))))
+
+
+def _names_brand(profile: ProductProfile, brand: str) -> bool:
+    return brand in profile.brand + title_structure.normalize_umlauts(profile.joined_text)
 
 
 def _is_model_number(code: str) -> bool:

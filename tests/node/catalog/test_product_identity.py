@@ -92,6 +92,25 @@ def test_uncertain_match_is_similar_and_not_merged(first: str, second: str, expe
     assert (score_similarity(*profiles) >= MIN_SIMILARITY) is expected
 
 
+@pytest.mark.parametrize(
+    "word",
+    ["Used", "Gebrauchter", "defekte", "generalüberholt", "B-Ware", "reconditionnée", "Second-hand", "pre-owned"],
+)
+def test_second_hand_goods_do_not_match_new_ones_by_gtin(word: str) -> None:
+    new = ListingRecord(title="Bosch GSR 12", gtin="96385074")
+    in_title = build_profile({**new, "title": f"{word} Bosch GSR 12"})
+    in_attribute = build_profile({**new, "attributes": {"Condition": word}})
+    assert match_products(build_profile(new), in_title) is None
+    assert match_products(build_profile(new), in_attribute) is None
+    assert match_products(in_title, in_attribute) is ProductMatchKind.GTIN
+
+
+def test_brand_is_found_in_a_title_that_spells_out_its_umlaut() -> None:
+    first = build_profile({"title": "Bergkäse", "brand": "Müller", "gtin": "96385074"})
+    second = build_profile({"title": "Mueller Bergkäse", "brand": "Alois", "gtin": "96385074"})
+    assert match_products(first, second) is ProductMatchKind.GTIN
+
+
 def test_reference_offer_cannot_be_bought_with_text_or_copies() -> None:
     honest = ListingRecord(title="Claw hammer")
     copy = ListingRecord(title="Do not buy", text="long " * 500)
