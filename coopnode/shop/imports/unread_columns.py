@@ -16,6 +16,8 @@ _UNRELATED = re.compile(
     r"\b(cost|purchase|supplier|vendor|reorder|min|minimum|max|maximum|low|safety|alert|tax|vat|seo|meta|image|date"
     r"|location|ek|achat|fournisseur)\b|einkauf|lieferant|mindest|melde|lagerort|lagerplatz"
 )
+_TAX_BASIS = re.compile(r"\b((in|ex)(c|cl|cluding)?|with|without|plus) (tax|vat)\b")
+"""Says how a price is stated, and does not make its column one about tax."""
 _SUSPICIOUS_NAMES = (
     (r"currenc|w(ä|ae|a)hrung|\b(devise|monnaie|valuta|moneda|divisa|curr?|ccy|wkz)\b", Message("a currency")),
     (
@@ -73,7 +75,7 @@ def ask_about_columns(source: object, unread: Collection[UnreadColumn], currency
 
 def _guess_meaning(name: str) -> Message | None:
     words = " ".join(re.findall(r"[^\W\d_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))).casefold()
-    if _UNRELATED.search(words):
+    if _UNRELATED.search(_TAX_BASIS.sub("", words)):
         return None
     return next((meaning for pattern, meaning in _SUSPICIOUS_NAMES if re.search(pattern, words)), None)
 
