@@ -12,7 +12,7 @@ from coopnode.node.catalog.models import ProductGrouping
 from coopnode.node.catalog.product_grouping import choose_reference, find_merge_targets
 from coopnode.node.catalog.product_identity import ProductMatchKind
 from coopnode.node.catalog.product_matching import MIN_SIMILARITY, build_profile, match_products, score_similarity
-from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 
 pytestmark = pytest.mark.quick
 
@@ -97,7 +97,7 @@ def test_uncertain_match_is_similar_and_not_merged(first: str, second: str, expe
     ["Used", "Gebrauchter", "defekte", "generalüberholt", "B-Ware", "reconditionnée", "Second-hand", "pre-owned"],
 )
 def test_second_hand_goods_do_not_match_new_ones_by_gtin(word: str) -> None:
-    new = ListingRecord(title="Bosch GSR 12", gtin="96385074")
+    new = ListingDetails(title="Bosch GSR 12", gtin="96385074")
     in_title = build_profile({**new, "title": f"{word} Bosch GSR 12"})
     in_attribute = build_profile({**new, "attributes": {"Condition": word}})
     assert match_products(build_profile(new), in_title) is None
