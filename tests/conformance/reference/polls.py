@@ -64,6 +64,9 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     if is_interim:
         place_interim_hold(state, proposal)
     rule = state.charter[decision]
+    if state.get_number("rules_version") >= 2 and proposal["effect"]["kind"] == "set_by_median":
+        numerator, denominator = rule[3]
+        require(2 * numerator <= denominator, "wrong_method")
     voters, interested = select_voters(state, proposal["effect"])
     if is_own_key:
         voters = [voter for voter in voters if voter != author]

@@ -234,6 +234,11 @@ def build_effect_vectors() -> list[Vector]:
         {"kind": "set_by_median", "name": "seconders"},
         fixture=full,
     )
+    seconders = {"kind": "set_by_median", "name": "seconders"}
+    current = BASE_STATE.with_policy(rules_version=2)
+    add_case("qualified majority", "version 1 ignores it", "ok", seconders)
+    add_case("qualified majority, version 2", "a median would bypass it", "wrong_method", seconders, fixture=current)
+    add_case("fee, version 2", "a simple majority", "ok", {"kind": "set_by_median", "name": "fee_bp"}, fixture=current)
     add_case("by motion", "a median", "wrong_method", {"kind": "set_by_median", "name": "fee_bp"}, method="yes_no")
 
     rule = [0, 1000, [1, 1], [1, 1], 0]

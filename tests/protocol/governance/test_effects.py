@@ -94,6 +94,13 @@ def test_fee_is_set_to_median_within_one_step() -> None:
     assert harness.state.policy["fee_bp"] == 150
 
 
+@pytest.mark.parametrize("name", ["max_proxies", "member_silence_ms", "seconders"])
+def test_median_cannot_bypass_a_qualified_majority(name: str) -> None:
+    harness = make_coop(4, rules_version=2)
+    with raises_rejection(RejectionReason.WRONG_METHOD):
+        harness.open_poll("set_by_median", method="number", name=name)
+
+
 def test_concurrent_number_polls_each_move_value_by_one_step() -> None:
     """Both polls open while the fee is 100, so both allow 0 to 200."""
     harness = make_coop(3)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from fractions import Fraction
 from typing import Any
 
 from msgspec import structs
@@ -146,6 +147,10 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     low, high = effects.get_ballot_range(proposal, state)
     baseline = None
     if state.rules_version >= 2 and proposal.effect["kind"] == "set_by_median":
+        if rule.threshold > Fraction(1, 2):  # Half of the ballots move a median.
+            raise ProtocolError(
+                RejectionReason.WRONG_METHOD, "this change needs more than a simple majority, so propose a fixed value"
+            )
         baseline = parameters.get_int_parameter(state.policy, proposal.effect["name"])
     poll = PollState(
         proposal=proposal,
