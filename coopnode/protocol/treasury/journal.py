@@ -212,6 +212,11 @@ class JournalEntry(Struct, frozen=True):
         return min(int(validation.get_if_valid(self.record, "tax_minor", _TAX, 0)), self.amount_minor)
 
     @property
+    def recorded_ms(self) -> int:
+        """When a patronage refund was entered, which can be later than the date of its payment."""
+        return max(self.at_ms, int(validation.get_if_valid(self.record, "recorded_ms", FIELDS["at_ms"], 0)))
+
+    @property
     def is_tax_payment(self) -> bool:
         """Whether it is nothing but tax, and so goes to or comes from the tax office."""
         return self.tax_minor == self.amount_minor

@@ -372,6 +372,8 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     elif request.kind in journal.PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     record |= _date_record(tx, context, request.date)
+    if request.kind == journal.JournalEntryKind.PATRONAGE_REFUND:
+        record["recorded_ms"] = now_ms
     if request.until.strip():
         record["until_ms"] = parse_last_day_ms(request.until, context.config.zone, "until")
     if proposal := request.proposal.strip():

@@ -59,7 +59,9 @@ class PayoutCheck:
             is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
             if entry.kind not in journal.INCOME_KINDS and is_relevant and not self._was_tax_due(entry):
                 excess_minor = paid[claim] - self._get_due_minor(claim)
-                if excess_minor > 0 and excess_minor > self._get_deferred_minor(claim):
+                if self._has_wrong_payee(entry) or (
+                    excess_minor > 0 and excess_minor > self._get_deferred_minor(claim)
+                ):
                     yield entry
 
     def get_refund_paid_minor(self, member_id: bytes, year: int, currency: str) -> int:
@@ -68,12 +70,24 @@ class PayoutCheck:
 
     def get_remaining_minor(self, entry: journal.JournalEntry) -> int:
         """Return the most that an outflow or a share payment may be, less refunds overpaid for other years."""
+        if self._has_wrong_payee(entry):
+            return 0
         claim = _get_claim(entry)
         remaining_minor = self._get_due_minor(claim) + self._get_deferred_minor(claim) - self._paid[claim]
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND:
             others = [other for other in self._paid if other[:3] == claim[:3] and other != claim]
             remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
         return max(0, remaining_minor)
+
+    def _has_wrong_payee(self, entry: journal.JournalEntry) -> bool:
+        """Return whether an expense pays a member whom its vote did not name, or fails to pay the one that it did.
+
+        The payee is recused. A proposer could otherwise vote on their own pay, or name an opponent to take their vote.
+        """
+        # Only release 0.3 records no day, and it did not ask for the vote's payee.
+        if entry.kind is not journal.JournalEntryKind.EXPENSE or "day" not in entry.record:
+            return False
+        return any(row.poll_id == entry.poll_id and row.payee_id != entry.member_id for row in self._approved)
 
     def _was_tax_due(self, entry: journal.JournalEntry) -> bool:
         """Return whether an entry paid tax that was owed on its day. Later input tax does not make it excessive."""

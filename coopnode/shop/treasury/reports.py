@@ -5,6 +5,7 @@ Read-only, and computed from replicated records, so every node gets the same res
 
 from __future__ import annotations
 
+import calendar
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -39,6 +40,8 @@ class ApprovedSpending(Struct, frozen=True):
     title: str
     amount_minor: int
     currency: str
+    payee_id: bytes | None = None
+    """The member who is to receive it, if any."""
 
 
 def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJournal:
@@ -102,7 +105,7 @@ def compute_refunds(
     *,
     paid_ms: int | None = None,
 ) -> dict[bytes, int]:
-    """Return each member's patronage refund for a year, under the policy in force when its first one was paid.
+    """Return each member's patronage refund for a year, under the policy in force when its first one was recorded.
 
     Returns count up to *last_month*, which must not be before the end of the year. With *paid_ms*, a fee payment
     that was reversed after that time still counts until it is replaced.
@@ -112,8 +115,16 @@ def compute_refunds(
     entries = loaded.valid_entries
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
-    first = next((row for row in paid if period.contains(row.accounting_month)), None)
-    policy = _load_refund_policy(tx, coop, first.at_ms) if first else coop.state.policy
+    # The date of a payment is the treasurer's choice, and must not let them pick an earlier policy.
+    for_year = (row for row in paid if period.contains(row.accounting_month))
+    first = min(for_year, key=lambda row: row.recorded_ms, default=None)
+    # Only release 0.3 records no day. A surplus that it has begun to pay out is not divided again under later rules.
+    keeps_old_rules = first is not None and "day" not in first.record
+    policy = coop.state.policy
+    if first:
+        # Nor does an advance fix the policy before the year has ended.
+        year_end_ms = 0 if keeps_old_rules else calendar.timegm((min(year, 9999), 12, 31, 23, 59, 59)) * 1000
+        policy = _load_refund_policy(tx, coop, max(first.recorded_ms, year_end_ms))
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
     trades = TradeSnapshot(tx, coop).add_unpublished_sales(context).apply_audits()
@@ -129,13 +140,11 @@ def compute_refunds(
         for (member_id, code), totals in totals_by_member.items()
         if code == currency
     }
-    # Only release 0.3 records no day. A surplus that it has begun to pay out is not divided again under later rules.
-    keeps_old_rules = first is not None and "day" not in first.record
     if basis == "equal" and not keeps_old_rules:
         traders = {member_id for member_id, _currency in totals_by_member}
         members = {key for key in members if _has_equal_share(coop.state, key, period, has_traded=key in traders)}
     if first:  # Joining or leaving later must not distribute the same surplus again.
-        members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.at_ms}
+        members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.recorded_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
     books = JournalBooks(loaded, bytes.hex)  # Sums need no names.
     other_minor = books.sum_other_result(DateRange.from_months(period.first, period.last), currency)
@@ -241,7 +250,13 @@ def iter_node_costs(tx: Transaction, coop: LocalCoopView) -> Iterator[tuple[byte
 def list_approved_spending(tx: Transaction, coop: LocalCoopView) -> tuple[ApprovedSpending, ...]:
     """Return all spending that the members have approved by vote."""
     return tuple(
-        ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])
+        ApprovedSpending(
+            poll_id=proposal.statement_id,
+            title=proposal.fields["title"],
+            amount_minor=effect["amount_minor"],
+            currency=effect["currency"],
+            payee_id=effect.get("payee"),
+        )
         for proposal, _ in offices.list_passed_proposals(tx, coop)
         for effect in (proposal.effect,)
         if effect["kind"] == "spend"

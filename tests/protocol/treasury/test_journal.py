@@ -103,3 +103,9 @@ def test_new_country_does_not_apply_to_the_past() -> None:
 @pytest.mark.parametrize("tax", [-1, "19", 10**16])
 def test_entry_with_an_invalid_tax_counts_as_in_release_0_3(tax: object) -> None:
     assert make_journal_entry("expense", tax_minor=tax).tax_minor == 0
+
+
+@pytest.mark.parametrize(("stated", "expected_ms"), [(9, 9), (1, 5), ("late", 5)])
+def test_entry_is_never_recorded_before_its_date(stated: object, expected_ms: int) -> None:
+    record = {"kind": "patronage_refund", "at_ms": 5, "amount_minor": 1, "currency": "EUR", "recorded_ms": stated}
+    assert journal.parse_journal_entry(record).recorded_ms == expected_ms

@@ -11,6 +11,7 @@ import pytest
 from msgspec import structs
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.governance import parameter_history
 from coopnode.node.governance.rpc_schemas import GetPolicyParameter
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import own_records
@@ -346,3 +347,47 @@ def test_only_the_expense_exceeding_the_approval_is_flagged(
         )
     (euros,) = transport.net.run_operation("bert", rpc(GetTreasuryReport))["currencies"]
     assert (len(euros["entries"]), len(euros["excess_entries"])) == (2, 1)
+
+
+@pytest.mark.parametrize(("approved", "paid"), [("bert", "cara"), ("bert", ""), ("", "cara")])
+def test_approval_covers_only_its_payee(
+    transport: FakeTransport, monkeypatch: pytest.MonkeyPatch, approved: str, paid: str
+) -> None:
+    net = transport.net
+    appoint_treasurer(net, "cara")
+    payee_id = net[approved].member_id if approved else None
+    approval = reports.ApprovedSpending(bytes(32), "Website", 90_000, "EUR", payee_id)
+    monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
+    expense = {"kind": "expense", "amount": "10", "proposal": "00"}
+    net.run_operation("cara", rpc(RecordJournalEntry), member=payee_id.hex() if payee_id else "", **expense)
+    expense["member"] = net[paid].member_id.hex() if paid else ""
+    with pytest.raises(InvalidInputError, match=r"Only 0\.00 EUR is approved"):
+        net.run_operation("cara", rpc(RecordJournalEntry), **expense)
+    entry_id = net.run_operation("cara", rpc(RecordJournalEntry), allow_excess=True, **expense)["id"]
+    (euros,) = net.run_operation("anna", rpc(GetTreasuryReport))["currencies"]
+    assert [entry["id"] for entry in euros["excess_entries"]] == [entry_id]
+
+
+@pytest.mark.parametrize(("days", "vote_delay_ms", "date"), [(380, 0, "2028-01-02"), (0, 60_000, "")])
+def test_backdated_or_early_patronage_refund_does_not_undo_a_vote(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, days: int, vote_delay_ms: int, date: str
+) -> None:
+    net.create_coop("anna", "bert", "cara")
+    appoint_treasurer(net, "cara")
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="30", name="Bank")
+    net.clock.tick(days * 24 * 60)
+    voted_ms = net["cara"].context.env.now_ms() + vote_delay_ms
+    changes = {"refund_basis": [("equal", 0)], "reserve_bp": [(0, 0), (5_000, voted_ms)]}
+    history = {
+        name: [SimpleNamespace(value=value, since_ms=since_ms) for value, since_ms in values]
+        for name, values in changes.items()
+    }
+    monkeypatch.setattr(parameter_history, "get_parameter_history", lambda _tx, _coop, name, _now_ms: history[name])
+    set_policy(net, "refund_basis", "equal")
+    set_policy(net, "reserve_bp", 5_000)
+    refund = {"kind": "patronage_refund", "amount": "10", "member": net["cara"].member_id.hex(), "period": "2027"}
+    net.run_operation("cara", rpc(RecordJournalEntry), date=date, allow_excess=True, **refund)
+    (euros,) = net.run_operation("cara", rpc(GetTreasuryReport), period="2027")["currencies"]
+    due = {row["member_name"]: row["patronage_refund"]["minor"] for row in euros["members"]}
+    assert due == {"anna": 500, "bert": 500, "cara": 500 - 1_000}, "a third of half of 30.00"
+    assert len(euros["excess_entries"]) == 1
