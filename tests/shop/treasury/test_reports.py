@@ -377,7 +377,10 @@ def test_backdated_or_early_patronage_refund_does_not_undo_a_vote(
     net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="30", name="Bank")
     net.clock.tick(days * 24 * 60)
     voted_ms = net["cara"].context.env.now_ms() + vote_delay_ms
-    changes = {"refund_basis": [("equal", 0)], "reserve_bp": [(0, 0), (5_000, voted_ms)]}
+    changes: dict[str, list[tuple[object, int]]] = {
+        "refund_basis": [("equal", 0)],
+        "reserve_bp": [(0, 0), (5_000, voted_ms)],
+    }
     history = {
         name: [SimpleNamespace(value=value, since_ms=since_ms) for value, since_ms in values]
         for name, values in changes.items()
