@@ -45,7 +45,10 @@ class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
     criteria: Annotated[FilterText, describe_field("Comma-separated voted criteria that the seller must meet.")] = ""
     sort: Annotated[
         Literal["relevance", "price", "unit_price", "distance", "freshness"],
-        describe_field("Sort order. Sorting by distance requires `near` and excludes sellers without a location."),
+        describe_field(
+            "Sort order. Sorting by distance requires `near` and excludes sellers without a location. "
+            "Sorting by unit price excludes offers that have none in the `measure`."
+        ),
     ] = "relevance"
 
 

@@ -204,7 +204,16 @@ def _submit_event_once(
 
 
 def _limit_to_api_actions(view: CheckoutOrderView) -> CheckoutOrderView:
-    actions = [action for action in view.allowed_actions if action in get_args(BuyerAction)]
+    """Keep the actions that the API takes and that have something to act on."""
+    is_applicable = {
+        "receive": any(not shipment.received for shipment in view.shipments),
+        "request_return": any(line.returnable for line in view.lines),
+        "close_dispute": bool(view.dispute) or any(line.returning for line in view.lines),
+        "request_payment_link": view.payment.link_status != "",
+    }
+    actions = [
+        action for action in view.allowed_actions if action in get_args(BuyerAction) and is_applicable.get(action, True)
+    ]
     return msgspec.structs.replace(view, allowed_actions=actions)
 
 

@@ -26,7 +26,8 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import derive_code_key
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guest_quota import GuestQuota
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
@@ -36,6 +37,7 @@ from coopnode.shop.cart.schemas import CartEstimateResponse, SellerOrderInput
 from coopnode.shop.discounts import codes
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.webhooks import idempotency
 
@@ -209,11 +211,16 @@ def _is_response_expected(tx: Transaction, context: NodeContext, access_token: s
     thread_ids = [
         order.thread_id
         for order in checkout.list_checkout_orders(tx, context, access_token)
-        if order.status in AWAITING_SELLER
+        if order.status in AWAITING_SELLER and not _is_held(load_order(tx, order.thread_id))
     ]
     return any(
         not any(message.attempts for message in tx.messages.list_unacknowledged(thread_id)) for thread_id in thread_ids
     )
+
+
+def _is_held(order: OrderState) -> bool:
+    """Return whether the seller has answered a placed order without deciding on it."""
+    return order.status is OrderStatus.ORDERED and order.history[-1].side is OrderSide.SELLER
 
 
 def build_destination(country: str, location: SearchLocation | None) -> dict[str, Any]:

@@ -31,7 +31,8 @@ CHECKOUT = ApiEndpoint(
         "`history`), or `quoted` if `max_total` is missing or the terms differ, which needs your `place_order` event. "
         "While it is `requested` or `ordered`, the seller has yet to answer: poll `/api/v1/orders/{access_token}`.\n\n"
         "To retry safely, send the same request to the same site with the same `Idempotency-Key` or `access_token`. "
-        "Without either, a retry orders again. Reusing one for another request within 7 days gives 422.\n\n"
+        "Without either, a retry orders again. Reusing one for another request within 7 days gives 422 "
+        "(`idempotency_key_reused`).\n\n"
         "`Accept-Language` chooses the language of emails and documents. Default: the shop's."
     ),
     is_mutating=True,
@@ -42,6 +43,7 @@ CHECKOUT_ORDERS = ApiEndpoint(
     "/api/v1/orders/{access_token}",
     "Get the orders of a checkout.",
     CheckoutResponse,
+    is_private=True,
     can_return_404=True,
 )
 ORDER_INVOICE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
@@ -62,6 +64,9 @@ ORDER_EVENT = ApiEndpoint(
     body_type=order_schemas.OrderEventRequest,
     description=(
         "To retry safely, send an `Idempotency-Key`. Without one, a retry cancels, returns or comments again.\n\n"
+        "A refused event gives 400. Its problem type is `version_conflict` if `expected_version` differs, "
+        "`total_mismatch` if `total_minor` does, `invalid_transition` if the status forbids the event, and "
+        "`limit_exceeded` if too little is left to cancel, receive or return.\n\n"
         "Examples of `data`:\n\n"
         + "\n".join(f"- {action}: `{json.dumps(data)}`" for action, data in order_schemas.EVENT_DATA_EXAMPLES.items())
     ),

@@ -75,15 +75,6 @@ class OrderList(Struct):
     orders: list[OrderSummary]
 
 
-class RequestedItem(Struct):
-    """An item of the buyer's quote request."""
-
-    sku: str
-    title: str
-    quantity: Quantity
-    unit_label: str = ""
-
-
 class OrderLineView(schemas.OrderLineSchema, frozen=True, kw_only=True):
     """An order line with its pricing details and the quantities that can still be shipped, invoiced or returned."""
 
@@ -232,7 +223,7 @@ class OrderView(Struct, kw_only=True):
     """Whether the buyer has to enter an address to have the quoted goods shipped."""
     is_rfq: bool
     """Whether the buyer has asked a person for prices."""
-    requested_items: list[RequestedItem]
+    requested_items: list[schemas.RequestedItemSchema]
     wanted_items: list[tuple[str, Quantity]]
     """The (SKU, quantity) with which to buy the order again."""
     lines: list[OrderLineView]

@@ -83,6 +83,15 @@ class TaxSchema(ApiResponse, frozen=True, kw_only=True):
     tax: PriceSchema
 
 
+class RequestedItemSchema(ApiResponse, frozen=True, kw_only=True):
+    """An item that the buyer has asked for."""
+
+    sku: str
+    title: str
+    quantity: Quantity
+    unit_label: UnitLabel = ""
+
+
 class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     """An order line with its fulfillment quantities."""
 
@@ -237,7 +246,10 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     next_action: Annotated[str, describe_field("The event expected next from the buyer.")]
     allowed_actions: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
     max_total: Annotated[PriceSchema | None, describe_field("The buyer's price limit, while it applies.")]
-    lines: tuple[OrderLineSchema, ...]
+    requested_items: Annotated[
+        tuple[RequestedItemSchema, ...], describe_field("What was asked for. Show it while there are no `lines`.")
+    ] = ()
+    lines: Annotated[tuple[OrderLineSchema, ...], describe_field("Empty until the seller has quoted.")]
     discounts: tuple[OrderDiscountSchema, ...]
     quote: QuoteSchema | None
     pending_amendment: Annotated[AmendmentSchema | None, describe_field("A change that needs the buyer's consent.")]
@@ -278,6 +290,8 @@ _EVENT_DATA_PROPERTIES = {
     },
     "quote": {"type": "string", "description": "`id` of the order's `quote`."},
     "shipping_method": {"type": "integer", "description": "Index into the quote's shipping methods."},
+    "payment_method": {"type": "integer", "description": "Index into the quote's payment methods."},
+    "delivery_date": {"type": "string", "description": "One of that shipping method's `delivery_days`."},
     "total_minor": {"type": "integer", "description": "The total with that shipping method."},
     "amendment": {"type": "string", "description": "`id` of the order's `pending_amendment`."},
     "shipment": {"type": "integer", "description": "`number` of a shipment."},

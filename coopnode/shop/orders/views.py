@@ -61,7 +61,7 @@ from coopnode.shop.orders.amendments import views as amendment_views
 from coopnode.shop.orders.amendments.weights import list_unweighed_lines
 from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.hooks import explain_late_booking
-from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
+from coopnode.shop.orders.schemas import QuoteSchema, RequestedItemSchema, ShipmentSchema, TaxSchema
 from coopnode.shop.orders.seller_automation import is_credit_to_suspended_member
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable, PriceLimitRow
 from coopnode.shop.orders.tax_exemptions import has_tax_added
@@ -587,7 +587,7 @@ def _build_invoice(invoice: OrderInvoice, currency: str) -> schemas.InvoiceSumma
     return schemas.InvoiceSummary(invoice.number, invoice.issued_ms, invoice.body.get("due_ms"), total, account)
 
 
-def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[schemas.RequestedItem]:
+def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[RequestedItemSchema]:
     """Return what the buyer has asked for. The items of a request for quotation have no SKU until they are quoted."""
     request = order.request or {"items": []}
     if "rfq" not in request:
@@ -596,8 +596,13 @@ def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: Order
         ]
     goods = [line.quoted for line in order.lines if not line.quoted.get("deposit")]
     quoted = [_build_item(line["sku"], line, line["quantity"]) for line in goods]
-    return quoted or [schemas.RequestedItem("", text, 1) for text in request["rfq"]["descriptions"]]
+    return quoted or [RequestedItemSchema(sku="", title=text, quantity=1) for text in request["rfq"]["descriptions"]]
 
 
-def _build_item(sku: str, product: Mapping[str, Any], quantity: int | str) -> schemas.RequestedItem:
-    return schemas.RequestedItem(sku, product.get("title", sku), decode_decimal(quantity), describe_sale_unit(product))
+def _build_item(sku: str, product: Mapping[str, Any], quantity: int | str) -> RequestedItemSchema:
+    return RequestedItemSchema(
+        sku=sku,
+        title=product.get("title", sku),
+        quantity=decode_decimal(quantity),
+        unit_label=describe_sale_unit(product),
+    )

@@ -70,6 +70,45 @@ async def test_quote_offers_only_actions_that_the_api_takes(shop: RunningNode) -
     assert "request_quote" not in order["allowed_actions"]
 
 
+async def test_order_for_an_offline_seller_shows_its_items(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[HARDWARE], "b40", 3)
+    (order,) = (await post_json(shop, "checkout", body))["orders"]
+    (item,) = order["requested_items"]
+    assert (order["lines"], item["sku"], item["quantity"]) == ([], "b40", 3)
+    assert item["title"] == "Hexagon bolt M8 x 40, box of 50"
+
+
+async def test_allowed_actions_have_something_to_act_on(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"})
+    (order,) = (await post_json(shop, "checkout", body | {"access_token": ORDER_TOKEN}))["orders"]
+    conditional = {"receive", "request_return", "close_dispute", "request_payment_link"}
+
+    async def submit(action: str, **data: Any) -> set[str]:
+        result = await post_json(shop, f"orders/{ORDER_TOKEN}", {"order": order["id"], "action": action, "data": data})
+        return conditional.intersection(result["orders"][0]["allowed_actions"])
+
+    assert conditional.isdisjoint(order["allowed_actions"])
+    assert await submit("dispute", text="Late") == {"close_dispute"}
+    await shop.perform(rpc(SubmitOrderAction), order=order["id"], action="shipment", side="seller")
+    assert await submit("close_dispute") == {"receive", "request_return"}
+    assert await submit("receive") == {"request_return"}
+    assert await submit("request_return", lines=[[0, 2]]) == {"close_dispute"}
+
+
+async def test_checkout_does_not_wait_for_a_held_order(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 60_000)
+    body = checkout_body((await member_ids(shop))[MILL], "potato", 7, max_total={"minor": 840, "currency": "EUR"})
+    result = await asyncio.wait_for(post_json(shop, "checkout", body), 30)
+    assert result["orders"][0]["status"] == "ordered", "it is beyond the share for unpaid orders"
+
+
+async def test_openapi_document_describes_following_an_order(shop: RunningNode) -> None:
+    document = await shop.json("/api/v1/openapi.json")
+    assert "304" not in document["paths"]["/api/v1/orders/{access_token}"]["get"]["responses"], "it has no ETag"
+    data = document["components"]["schemas"]["OrderEventRequest"]["properties"]["data"]
+    assert {"payment_method", "delivery_date"} <= set(data["properties"])
+
+
 async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     members = await member_ids(shop)
     body = checkout_body(members[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"}) | {
