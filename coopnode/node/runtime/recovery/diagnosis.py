@@ -20,7 +20,7 @@ from coopnode.node.state.consensus import chain_forks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import HaltReason
 from coopnode.node.state.rpc import query
-from coopnode.node.storage import Transaction
+from coopnode.node.storage import Transaction, disk_reserve
 from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
 
 if TYPE_CHECKING:
@@ -28,6 +28,9 @@ if TYPE_CHECKING:
 
 _RESTORE_ADVICE = Message("Restore your shop with your recovery sheet.")
 NO_SHOP = NodeAccident("no_shop", Message("This directory has no shop that belongs to a co-op."), _RESTORE_ADVICE)
+_FULL_DISK = NodeAccident(
+    "full_disk", Message("This node's disk is full."), Message("Free some space, and the node resumes by itself.")
+)
 SHUT_OUT_COPY = NodeAccident(
     "outdated_copy",
     Message("The copy of this shop that your new keys have shut out may have orders that this one lacks."),
@@ -43,11 +46,7 @@ def diagnose_files(data_dir: DataDirectory, report: DoctorReport) -> NodeAcciden
     if report.keys is None and any(result.component == "keys" for result in report.errors):
         return NodeAccident("unreadable_keys", Message("This node's keys cannot be read."), _RESTORE_ADVICE)
     if any(result.component == "disk" for result in report.errors):  # Every repair needs space.
-        return NodeAccident(
-            "full_disk",
-            Message("This node's disk is full."),
-            Message("Free some space, and the node resumes by itself."),
-        )
+        return _FULL_DISK
     if any(result.is_repairable for result in report.errors):
         return NodeAccident(
             "damaged_data",
@@ -61,6 +60,8 @@ def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) 
     """Return the accidents of a node whose files can be read."""
     if context.coop is None:
         return NodeDiagnosis([NO_SHOP])
+    if context.database.write_error and disk_reserve.is_disk_full(context.data_dir):  # Every repair needs space.
+        return NodeDiagnosis([_FULL_DISK])
     paused = [*filter(None, [diagnose_destinations(tx, context)])]
     # Other members refuse a node with the wrong key, so it would also seem to be cut off or alone.
     if key_accident := _diagnose_keys(tx, context):
