@@ -18,11 +18,13 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
 from coopnode.node.catalog.categories.tree import Category, parse_parameter
 from coopnode.node.governance.schemas import ProposalEffectSchema, TallySchema, TieSchema, VotingRuleSchema
+from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import VotingRule, parse_rule
 from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
+from coopnode.protocol.governance.effects import TELLERS_OFFICE
 from coopnode.protocol.governance.parameters import (
     CATEGORY_PREFIX,
     CRITERION_PREFIX,
@@ -35,12 +37,21 @@ from coopnode.protocol.governance.tally import CountResult
 from coopnode.protocol.governance.tally.majority import HALF
 from coopnode.protocol.governance.tally.support import SUPPORT_ROUND
 from coopnode.protocol.governance.tally.ties import CountTie
+from coopnode.protocol.treasury.journal import TREASURER_OFFICE
 
 _ = i18n._
 ngettext = i18n.ngettext
 NameResolver = Callable[[bytes], str]
 Phrase = Callable[[NameResolver], Message]
 """A message whose member names are filled in when it is displayed, because names can change."""
+
+OFFICE_LABELS = {
+    TREASURER_OFFICE: Message("treasurer"),
+    STEWARD: Message("steward"),
+    EDITOR: Message("editor"),
+    TELLERS_OFFICE: Message("tellers"),
+}
+"""The offices that carry powers, by the name under which they are recorded."""
 
 RANKED_BALLOT_WEIGHT = 100_000
 """Initial weight of a ranked ballot; see protocol/spec/voting.md."""
@@ -86,6 +97,15 @@ class PhraseRenderer(Struct, frozen=True):
 def join_members(members: Sequence[bytes]) -> Callable[[NameResolver], str]:
     """Return a `make_phrase` argument that displays these members as "Anna, Bert, Carl"."""
     return lambda get_name: ", ".join(map(get_name, members))
+
+
+def get_office_label(office: str) -> str:
+    """Return the translated name of an office, or the name that the members gave to one of their own."""
+    return OFFICE_LABELS[office].translate() if office in OFFICE_LABELS else office
+
+
+def _name_office(office: str) -> Callable[[NameResolver], str | Message]:
+    return lambda _get_name: OFFICE_LABELS.get(office, office)
 
 
 def get_parameter_label(name: str) -> str:
@@ -293,13 +313,17 @@ def describe_effect(effect: Effect) -> Phrase:
             if effect.get("replace"):
                 return make_phrase(
                     "elects: {office}, replacing the current holders (candidates: {members})",
-                    office=effect["office"],
+                    office=_name_office(effect["office"]),
                     members=candidates,
                 )
-            return make_phrase("elects: {office} (candidates: {members})", office=effect["office"], members=candidates)
+            return make_phrase(
+                "elects: {office} (candidates: {members})", office=_name_office(effect["office"]), members=candidates
+            )
         case "recall":
             return make_phrase(
-                "removes {member} from office ({office})", member=effect["member"], office=effect["office"]
+                "removes {member} from office ({office})",
+                member=effect["member"],
+                office=_name_office(effect["office"]),
             )
         case "spend":
             money = format_minor(effect["amount_minor"], effect["currency"])

@@ -18,7 +18,7 @@ from coopnode.common.features import find_parameter_owner
 from coopnode.common.money import format_minor, parse_money
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.governance import parsing, proposal_checks, rpc_schemas
+from coopnode.node.governance import labels, parsing, proposal_checks, rpc_schemas
 from coopnode.node.governance.offices import list_passed_proposals
 from coopnode.node.governance.procedure import schedule
 from coopnode.node.governance.rpc_schemas import CreateProposal, ProposalEffect
@@ -178,7 +178,7 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             candidates = [resolve_candidate(tx, context, name) for name in names]
             return {
                 "kind": "elect",
-                "office": parse_office(office),
+                "office": _parse_elected_office(office),
                 "candidates": candidates,
                 "term_ms": term_ms,
             }
@@ -343,6 +343,12 @@ def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes
 def _truncate_option(name: str) -> str:
     """Truncate a name to the size limit of a ballot option, at a character boundary."""
     return name.encode()[:MAX_OPTION_BYTES].decode(errors="ignore")
+
+
+def _parse_elected_office(text: str) -> str:
+    """Return the office that an election fills. One with powers is recognized in any case: "Treasurer" has them too."""
+    office = parse_office(text.strip().lower())
+    return office if office in labels.OFFICE_LABELS else text
 
 
 def parse_office(text: str) -> str:

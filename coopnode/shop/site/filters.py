@@ -459,6 +459,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,
+    "office": governance_labels.get_office_label,
     "markdown": render_markdown,
     "delivered_price": estimate_delivered_price,
     "deposit_note": format_deposit,

@@ -12,6 +12,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.node.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.node.inventory.rpc_schemas import ListInventory
 from coopnode.shop.imports import admin as inventory_import
@@ -400,7 +401,10 @@ PROPOSAL_FORMS = {
     "set_by_median": ({"name": "fee_bp"}, "sets the fee on members' sales to the median"),
     "set_parameter": ({"name": "seconders", "value": "2"}, "to 2"),
     "spend": ({"amount": "500", "currency": "eur", "recipient": "Valley Garage"}, "spends 500.00 EUR"),
-    "elect": ({"office": "board", "candidates": "{me}", "term": "1y", "method": "ranked"}, "board"),
+    "elect": (
+        {"office": "other", "other_office": "board", "candidates": "{me}", "term": "1y", "method": "ranked"},
+        "board",
+    ),
     "criterion": ({"criterion": "Local!", "requirement": "Is it grown here?"}, "Is it grown here?"),
     "set_rule": ({"decision": "spending", "window": "14d", "quorum": "50"}, "14 days"),
 }
@@ -424,6 +428,29 @@ async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSe
     assert "Due for review on" in rendered
 
 
+async def test_offices_with_powers_are_offered_and_translated(node: RunningNode, member: AdminSession) -> None:
+    form = parse_page(await member.get("/admin/propose?kind=elect"))
+    assert {"treasurer", "steward", "editor", "tellers"} <= set(form.attribute_values("option", "value"))
+    election = {"kind": "elect", "candidates": node.node.context.member_id.hex(), "term": "1y"}
+    response = await member.post_form("/admin/propose", title="Books", office="Treasurer", **election)
+    path = response.headers["Location"]
+    assert "elects: treasurer" in parse_page(await member.get(path)).text
+    german = await node.get(path, headers={"Cookie": member.cookie, "Accept-Language": "de"})
+    assert "Amt: Kassenwart" in german.text
+
+
+async def test_repair_page_names_a_full_disk(
+    node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _self: 0)
+    monkeypatch.setattr(
+        type(node.node.context.database), "write_error", property(lambda _: "full", lambda *_: None), False
+    )
+    text = parse_page(await member.get("/admin/recover")).text
+    assert "This node's disk is full." in text
+    assert "stop the node" not in text
+
+
 async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, member: AdminSession) -> None:
     spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "recipient": "Garage"}
     response = parse_page(await member.post_form("/admin/propose", **spend), 400)
@@ -444,6 +471,9 @@ async def test_proposal_form_changes_nothing_silently(node: RunningNode, member:
         ({"kind": "set_parameter", "name": "secondrs", "value": "2"}, "did you mean seconders?"),
         ({"kind": "options", "options": "Tree\ntree"}, "'tree' is listed twice"),
         ({"kind": "question", "voting_period": "91d"}, "Voting period: 91 days is out of range"),
+        ({"kind": "elect", "office": "editor", "other_office": "board"}, "Select an office from the list"),
+        ({"kind": "elect", "office": "other", "other_office": "Treasurer"}, "Select an office from the list"),
+        ({"kind": "elect", "office": "other"}, "Select an office from the list"),
         ({"kind": "admit", "application": "Dora"}, "no longer available"),
     ):
         page = parse_page(await member.post_form("/admin/propose", title="What now?", **fields), 400)

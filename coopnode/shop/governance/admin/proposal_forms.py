@@ -19,21 +19,25 @@ from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
 from coopnode.node.catalog.categories import tree
 from coopnode.node.catalog.search import tokenizer
+from coopnode.node.governance import labels as governance_labels
 from coopnode.node.governance import parsing as governance_parsing
 from coopnode.node.governance import rpc_schemas
 from coopnode.node.governance.members.rpc_schemas import MembershipApplication
 from coopnode.node.governance.schemas import MembershipSchema, OfficeHolderSchema, PolicyParameterSchema, TellerSchema
 from coopnode.node.governance.views import GovernanceView
+from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.governance import charter
-from coopnode.protocol.governance.effects import REPLACE_SINCE_VERSION
+from coopnode.protocol.governance.effects import REPLACE_SINCE_VERSION, TELLERS_OFFICE
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CURRENT_STATUSES, DORMANT, EXPELLED, LEFT
+from coopnode.protocol.treasury.journal import TREASURER_OFFICE
 from coopnode.shop.site import filters
 
 Form = Mapping[str, str]
 Choices = tuple[tuple[str, str], ...]
 """(value, label) pairs."""
 QUESTION_KIND = "question"
+OTHER_OFFICE = "other"
 
 
 class ProposalField(Struct, frozen=True):
@@ -153,10 +157,7 @@ class ProposalForms:
         return ProposalForm(
             "set_by_median",
             _("Fee or other numeric policy"),
-            _(
-                "Each member enters their preferred value and the median wins, so exaggerating does not help. "
-                "The result takes effect as soon as voting ends."
-            ),
+            _("Each member enters their preferred value and the median wins, so exaggerating does not help."),
             _("Our fee for next year"),
             charter.NUMBER,
             lambda form: ProposalQuestion(rpc_schemas.MedianEffect(name=form.get("name", ""))),
@@ -222,12 +223,19 @@ class ProposalForms:
     def _election_form(self) -> ProposalForm:
         def parse(form: Form) -> ProposalQuestion:
             candidates = split_lines(form.get("candidates", ""))
-            office = form.get("office", "").strip()
+            office = _parse_office(form)
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
             replace = {"replace": True, "keep": False}.get(form.get("holders", ""))
             effect = rpc_schemas.ElectEffect(office, candidates, term_ms, replace)
             return ProposalQuestion(effect, method=form.get("method", ""), seats=parse_seats(form))
 
+        offices = (
+            (TREASURER_OFFICE, _("Treasurer: keeps the co-op's books")),
+            (STEWARD, _("Steward: manages brands and places holds")),
+            (EDITOR, _("Editor: writes the guides")),
+            (TELLERS_OFFICE, _("Tellers: sign the minutes")),
+            (OTHER_OFFICE, _("Another office, without powers in this software")),
+        )
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         holders = (
             ("", _("Leave office, except in a by-election")),
@@ -243,7 +251,8 @@ class ProposalForms:
             charter.ELECTION,
             parse,
             (
-                ProposalField("office", _("Office"), _("For example board or treasurer")),
+                ProposalField("office", _("Office"), choices=offices),
+                ProposalField("other_office", _("Name of the other office"), _("For example board"), is_required=False),
                 ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
                 ProposalField("term", _("Term"), choices=terms),
                 *_voting_method_fields(""),
@@ -254,7 +263,7 @@ class ProposalForms:
 
     def _recall_form(self) -> ProposalForm:
         holders = tuple(
-            (f"{holder.member} {office}", f"{holder.name}, {office}")
+            (f"{holder.member} {office}", f"{holder.name}, {governance_labels.get_office_label(office)}")
             for office, office_holders in self._offices.items()
             for holder in office_holders
         )
@@ -468,6 +477,17 @@ class ProposalForms:
 def split_lines(text: str) -> list[str]:
     """Return the non-empty lines of a text area."""
     return [line.strip() for line in text.splitlines() if line.strip()]
+
+
+def _parse_office(form: Form) -> str:
+    """Return the office that was selected, or else named. Raises InvalidInputError if that is ambiguous."""
+    office = form.get("office", "")
+    name = form.get("other_office", "").strip()
+    # A namesake of a listed office would look like it on every page, and lack its powers.
+    listed_names = {label.translate().casefold() for label in governance_labels.OFFICE_LABELS.values()}
+    if (office == OTHER_OFFICE) != bool(name) or name.casefold() in listed_names:
+        raise InvalidInputError("Select an office from the list, or select another office and enter its name.")
+    return name or office
 
 
 def _policy_choices(policies: Iterable[PolicyParameterSchema]) -> Choices:
