@@ -22,7 +22,7 @@ from coopnode.shop.taxes.decision import follows_eu_rules
 MAX_RESUMED_ORDERS = 500
 MISSING_DEPOSIT_RATE = Message(
     "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax set`): 0 if not, "
-    "or else the state's rate."
+    "or else the rate that applies."
 )
 
 
