@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from coopnode.common import i18n
 from coopnode.common.branding import BRANDING_PARAMETER, parse_branding
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.features import find_parameter_owner
@@ -346,9 +347,21 @@ def _truncate_option(name: str) -> str:
 
 
 def _parse_elected_office(text: str) -> str:
-    """Return the office that an election fills. One with powers is recognized in any case: "Treasurer" has them too."""
-    office = parse_office(text.strip().lower())
-    return office if office in labels.OFFICE_LABELS else text
+    """Return the office that an election fills. One with powers is recognized in any case: "Treasurer" has them too.
+
+    Raises InvalidInputError for a translation of such an office, which would look like it but lack its powers.
+    """
+    name = parse_office(text.strip().lower())
+    if name in labels.OFFICE_LABELS:
+        return name
+    for language in i18n.LANGUAGES:
+        with i18n.use_locale(language):
+            offices = {label.translate().lower(): office for office, label in labels.OFFICE_LABELS.items()}
+        if name in offices:
+            raise InvalidInputError(
+                "'{name}' means the office '{office}'. Choose that, or another name.", name=text, office=offices[name]
+            )
+    return text
 
 
 def parse_office(text: str) -> str:

@@ -437,6 +437,9 @@ async def test_offices_with_powers_are_offered_and_translated(node: RunningNode,
     assert "elects: treasurer" in parse_page(await member.get(path)).text
     german = await node.get(path, headers={"Cookie": member.cookie, "Accept-Language": "de"})
     assert "Amt: Kassenwart" in german.text
+    election |= {"office": "other", "other_office": "Kassenwart"}
+    response = await member.post_form("/admin/propose", title="Books", **election)
+    assert "means the office 'treasurer'" in parse_page(response, 400).text
 
 
 async def test_repair_page_names_a_full_disk(
@@ -472,7 +475,6 @@ async def test_proposal_form_changes_nothing_silently(node: RunningNode, member:
         ({"kind": "options", "options": "Tree\ntree"}, "'tree' is listed twice"),
         ({"kind": "question", "voting_period": "91d"}, "Voting period: 91 days is out of range"),
         ({"kind": "elect", "office": "editor", "other_office": "board"}, "Select an office from the list"),
-        ({"kind": "elect", "office": "other", "other_office": "Treasurer"}, "Select an office from the list"),
         ({"kind": "elect", "office": "other"}, "Select an office from the list"),
         ({"kind": "admit", "application": "Dora"}, "no longer available"),
     ):

@@ -483,9 +483,7 @@ def _parse_office(form: Form) -> str:
     """Return the office that was selected, or else named. Raises InvalidInputError if that is ambiguous."""
     office = form.get("office", "")
     name = form.get("other_office", "").strip()
-    # A namesake of a listed office would look like it on every page, and lack its powers.
-    listed_names = {label.translate().casefold() for label in governance_labels.OFFICE_LABELS.values()}
-    if (office == OTHER_OFFICE) != bool(name) or name.casefold() in listed_names:
+    if (office == OTHER_OFFICE) != bool(name):
         raise InvalidInputError("Select an office from the list, or select another office and enter its name.")
     return name or office
 
