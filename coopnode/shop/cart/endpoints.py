@@ -43,7 +43,6 @@ CHECKOUT_ORDERS = ApiEndpoint(
     "/api/v1/orders/{access_token}",
     "Get the orders of a checkout.",
     CheckoutResponse,
-    is_private=True,
     can_return_404=True,
 )
 ORDER_INVOICE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(

@@ -104,7 +104,6 @@ async def test_checkout_does_not_wait_for_a_held_order(shop: RunningNode, monkey
 
 async def test_openapi_document_describes_following_an_order(shop: RunningNode) -> None:
     document = await shop.json("/api/v1/openapi.json")
-    assert "304" not in document["paths"]["/api/v1/orders/{access_token}"]["get"]["responses"], "it has no ETag"
     data = document["components"]["schemas"]["OrderEventRequest"]["properties"]["data"]
     assert {"payment_method", "delivery_date"} <= set(data["properties"])
 
