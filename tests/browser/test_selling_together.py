@@ -173,6 +173,7 @@ async def test_one_payment_for_three_shops(page: Page, network: ShopNetwork, mon
         await shop.node.execute(SubmitOrderAction(order=sale, action="invoice"))
 
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {hardware.node.context.member_id: [(0, 2**50)]})
+    monkeypatch.setattr(reports, "has_treasurer", lambda _context: True)
     for number in range(3):
         await network.stop(number)
     assert settle_month(network) == [

@@ -190,8 +190,8 @@ async def test_vote_pages_render_in_every_state(net: InMemoryCoop) -> None:
     dora = net["dora"].member_id.hex()
     others = dict.fromkeys(everyone[:3], "yes")
     run_poll(net, others, effect={"kind": "suspend", "member": dora, "for_ms": 1_000})
-    for decision in ("expulsion", "number"):  # these now take effect after an hour
-        rule = [0, 1_000, [0, 1], [3, 4], 3_600_000]
+    for decision, threshold in (("expulsion", [3, 4]), ("number", [1, 2])):  # these now take effect after an hour
+        rule = [0, 1_000, [0, 1], threshold, 3_600_000]
         run_poll(net, yes, effect={"kind": "set_rule", "decision": decision, "rule": rule})
     run_poll(net, dict.fromkeys(everyone, 80), method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     expulsion = run_poll(net, others, effect={"kind": "expel", "member": dora})
