@@ -136,7 +136,7 @@ class GoalRoomTable(FeatureTable):
         return self._select(RoomSummaryRow, "WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
 
     def record_first_sender(self, room_id: bytes, member_id: bytes) -> None:
-        """Record who brought a room to this node. It is stored as a delivery with the room's ID for an entry's."""
+        """Record which member first sent a room to this node, as a delivery whose entry ID is the room's ID."""
         self.mark_delivered(room_id, member_id, [room_id])
 
     def count_rooms_from_member(self, since_ms: int, member_id: bytes) -> int:
