@@ -59,9 +59,8 @@ class PayoutCheck:
             is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
             if entry.kind not in journal.INCOME_KINDS and is_relevant and not self._was_tax_due(entry):
                 excess_minor = paid[claim] - self._get_due_minor(claim)
-                if self._has_wrong_payee(entry) or (
-                    excess_minor > 0 and excess_minor > self._get_deferred_minor(claim)
-                ):
+                is_excessive = excess_minor > 0 and excess_minor > self._get_deferred_minor(claim)
+                if is_excessive or self._has_wrong_payee(entry):
                     yield entry
 
     def get_refund_paid_minor(self, member_id: bytes, year: int, currency: str) -> int:
