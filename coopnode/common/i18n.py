@@ -323,6 +323,14 @@ def is_current_currency(code: str) -> bool:
     return any(currency == code and end is None for currency, _start, end, _is_tender in periods)
 
 
+def get_smallest_coin_minor(currency: str, exponent: int) -> int:
+    """Return what CLDR rounds cash to, such as 5 for CAD. *exponent* is the number of the currency's decimals."""
+    from babel.core import get_global
+
+    *_unused, cash_digits, cash_rounding = get_global("currency_fractions").get(currency, (exponent, 0))
+    return int(max(1, cash_rounding) * 10 ** max(0, exponent - cash_digits))
+
+
 def get_country_name(code: str) -> str:
     """Return the name of a country in the current locale, or its ISO 3166-1 code if it is unknown."""
     return str(get_cldr_locale(get_locale()).territories.get(code, code))

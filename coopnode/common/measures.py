@@ -49,7 +49,8 @@ class Measure:
         number = round(Decimal(limit) / self.sizes[unit], 2)
         if ceil(number * self.sizes[unit]) == limit:
             return f"{number.normalize():f} {unit}"
-        return f"{format_milli(limit)} {self.metric_unit}"
+        padding = "0" if limit % 10 else ""  # "1.125" would be refused, since it could mean 1125.
+        return f"{format_milli(limit)}{padding} {self.metric_unit}"
 
 
 WEIGHT = Measure(

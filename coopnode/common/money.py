@@ -8,6 +8,7 @@ a wrong guess is off by a factor of 1000.
 from __future__ import annotations
 
 import re
+import string
 from collections.abc import Iterable
 from decimal import Decimal
 from fractions import Fraction
@@ -332,8 +333,9 @@ def _strip_currency(text: str, currency: str) -> str:
     after = clean[numeric_part.end() :].strip()
     if "-" in before or "(" in before or (after.endswith("-") and after not in _ZERO_FRACTION_SUFFIXES):
         raise ParseError("'{text}' is negative", text=_excerpt(text))
-    if after in _ZERO_FRACTION_SUFFIXES:
-        after = ""
+    if after[:2] in _ZERO_FRACTION_SUFFIXES:
+        # The dash stands for zero cents, so "1.200,- €" is as unambiguous as "1.200,00 €".
+        return _strip_currency(f"{before} {numeric_part[0]}{after[0]}00{after[2:]}", currency)
     symbol = (before + after).strip(" .,+)")
     is_common = not symbol or symbol.upper() == currency or currency in _CURRENCY_SYMBOLS.get(symbol.casefold(), ())
     if not is_common:
@@ -383,7 +385,7 @@ def _is_ambiguous(number: str, separator: str) -> bool:
 
 
 def _last_separator(number: str) -> str:
-    return next((char for char in reversed(number) if not char.isdigit()), "")
+    return number.rstrip(string.digits)[-1:]
 
 
 def _remove_grouping(number: str) -> str:

@@ -25,14 +25,21 @@ PRICE_PLACES = 8
 RATE_PLACES = 2
 """Decimals of a tax rate in basis points."""
 
+_MAX_EXPONENT = 1_000
+"""Converting "1e999999999" to an integer would block the whole process, should a caller fail to validate it."""
 _FRACTIONAL = re.compile(r"(?:0|[1-9][0-9]{0,15})\.([0-9]{0,15}[1-9])")
 
 
 def decode_decimal(value: ExactNumber | str) -> ExactNumber:
-    """Return a validated field, or the result of arithmetic, as an `int` or a `Decimal` without trailing zeros."""
+    """Return a validated field, or the result of arithmetic, as an `int` or a `Decimal` without trailing zeros.
+
+    Raises ProtocolError (out_of_range) for a number that no field or arithmetic can yield.
+    """
     if isinstance(value, int):
         return value
     number = Decimal(value)
+    if number.adjusted() > _MAX_EXPONENT:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the number is too large")
     return int(number) if number == int(number) else number.normalize()
 
 

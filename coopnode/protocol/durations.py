@@ -23,3 +23,10 @@ def to_month(at_ms: int) -> int:
     march_month = (5 * day_of_year + 2) // 153
     month = march_month + 3 if march_month < 10 else march_month - 9
     return (year + era * 400 + (month <= 2)) * 100 + month
+
+
+def add_months(month: int, count: int) -> int:
+    """Return the month that is *count* months after *month*, or before it if negative. Months are YYYYMM."""
+    year, number = divmod(month, 100)
+    added_years, index = divmod(number - 1 + count, 12)
+    return (year + added_years) * 100 + index + 1

@@ -22,6 +22,11 @@ def test_each_number_has_one_encoding(number: str, encoded: int | str) -> None:
     assert decimals.decode_decimal(encoded) == Decimal(number)
 
 
+def test_huge_exponent_is_refused_instead_of_expanded() -> None:
+    with raises_rejection(RejectionReason.OUT_OF_RANGE):
+        decimals.decode_decimal("1e9999")
+
+
 @pytest.mark.parametrize("value", ["2", "2.0", "0.350", ".5", "01.5", "-0.5", "1e-1", "0.5\n", 0.5, True, 0])
 def test_other_encodings_of_a_quantity_are_rejected(value: object) -> None:
     with pytest.raises(ProtocolError):
