@@ -150,6 +150,11 @@ class PollState(Struct, frozen=True, dict=True):
         """Return whether a withdrawal is in time. An own key request concerns only its author, so it always is."""
         return now_ms < self.opens_at_ms or self.is_own_key_request
 
+    def is_refusable_by(self, member_id: bytes, now_ms: int) -> bool:
+        """Return whether a member can withdraw this poll as its payee. Naming them must not just remove their vote."""
+        is_payee = self.effect["kind"] == "spend" and self.effect.get("payee") == member_id
+        return self.rules_version >= 2 and is_payee and now_ms < self.closes_at_ms
+
     def get_represented(self, voted: Collection[bytes]) -> dict[bytes, bytes]:
         """Return giver ID -> holder ID for the members who vote by proxy if those in `voted` have a counted ballot."""
         voted = frozenset(voted)

@@ -400,7 +400,7 @@ EVENT_SCHEMAS: dict[
             "fixed_discount": validation.boolean,  # they do not grow with a final weight
             "export": validation.boolean,  # tax-free because the goods leave the seller's tax area
             "fee_bp": _BP,  # the co-op's fee as voted at `block`, paid by the seller
-            "fee_payer": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
+            "fee_payer": _MEMBER,  # who owes the fee on a group buy share: the supplier or the organizer
             "legal": _LEGAL_TEXTS,  # the seller's texts that apply to the order
             "offer": validation.binary(OFFER_ID_BYTES),  # the offer that sets the prices
             "rfq_lines": validation.array(validation.tuple_of(("sku", _SKU), ("item", _LINE)), 1, MAX_ORDER_LINES),

@@ -28,6 +28,7 @@ from coopnode.protocol.decimals import (
     round_to_places,
 )
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuoteBody, RequestBody
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, OrderTotal, is_deposit
@@ -189,6 +190,11 @@ def is_group_buy_share(order: OrderState) -> bool:
     """Return whether the order is a participant's share of a group buy, judging only by its first message."""
     first = order.history[0]
     return first.reason is None and GROUP_BUY in first.message.body
+
+
+def is_fee_owed_by_organizer(order: OrderState) -> bool:
+    """Return whether a share's quote names its own seller as the payer of the fee, as for an outside supplier."""
+    return (order.quote or {}).get("fee_payer") == get_party_member_id(order.seller)
 
 
 def is_group_buy_purchase(order: OrderState) -> bool:

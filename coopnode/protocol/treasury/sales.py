@@ -255,10 +255,12 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     billed_minor = max(order.balance_due_minor, lowest_minor) if is_billed else 0
     if _is_collected_by_other(order):
         billed_minor = order.collected_minor - order.remitted_minor
-    # The supplier owes the fee on the bulk order.
     if group_buys.is_group_buy_share(order) and not is_guest_party(order.buyer):
         lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
         share_minor = compute_share_fee(net_minor, max(quoted_bp, lowest_bp))
+        if group_buys.is_fee_owed_by_organizer(order):
+            return net_minor, share_minor, billed_minor, 0, 0
+        # The supplier owes the fee on the bulk order.
         return net_minor, 0, billed_minor, share_minor, 0
     fee_minor = compute_fee(net_minor, max(quoted_bp, fee_at(quoted_ms)))
     return net_minor, fee_minor, billed_minor, 0, fee_minor if group_buys.is_group_buy_purchase(order) else 0

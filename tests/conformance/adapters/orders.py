@@ -99,6 +99,12 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
     return {"billed": sum(sale.statement_minor for sale in sales)}
 
 
+def op_share_fee(inputs: VectorInput) -> VectorOutput:
+    thread = [messages.decode_direct_message(unhex(item)) for item in inputs["letters"]]
+    (sale,) = derive_order_sales(thread[0].thread_id, order_reducer.reduce_order(thread), lambda _: 0, now_ms=0)
+    return {"fee": sale.fee_minor, "shares_sold": sale.share_fee_minor}
+
+
 def op_billing_time(inputs: VectorInput) -> VectorOutput:
     thread = [messages.decode_direct_message(unhex(item)) for item in inputs["letters"]]
     arrivals = {message.message_id: at_ms for message, at_ms in zip(thread, inputs["arrivals"], strict=True)}

@@ -1080,6 +1080,15 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
     return {"billed": totals[-1] - min(order["paid"] - order["refunded"], max(totals))}
 
 
+def op_share_fee(inputs: VectorInput) -> VectorOutput:
+    messages = [parse_message(unhex(item)) for item in inputs["letters"]]
+    order = reduce_order(messages)[0]
+    net = sum(row[2] for row in order_totals(order | {"shipping_method": None}))
+    fee = max(0, net - 2) * order["quote"]["fee_bp"] // 10_000
+    is_own = order["quote"].get("fee_payer") == messages[0]["to"][0][:20]
+    return {"fee": fee if is_own else 0, "shares_sold": 0 if is_own else fee}
+
+
 def op_billing_time(inputs: VectorInput) -> VectorOutput:
     day_ms = 86_400_000
     messages = [parse_message(unhex(item)) for item in inputs["letters"]]

@@ -30,6 +30,11 @@ def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     require(poll is not None, "unknown_proposal")
     assert poll is not None
     require(poll["slot"] < state.slot and statement["proposal"] not in state.objections(), "bad_action")
+    if kind == "withdrawal" and "rules" in poll and state.time_ms < poll["closes"]:
+        effect = parse_statement(poll["proposal"])["effect"]
+        if effect["kind"] == "spend" and effect.get("payee") == statement["member"]:
+            state.close_poll(statement["proposal"], "withdrawn")
+            return
     has_no_deadline = kind == "withdrawal" and "rules" in poll and names_own_key(parse_statement(poll["proposal"]))
     require(has_no_deadline or state.time_ms < poll["closes" if kind == "candidacy" else "opens"], "poll_closed")
     if kind == "withdrawal":

@@ -604,7 +604,23 @@ def build_order_vectors() -> list[Vector]:
     ):
         weights = {"ordered": 8, "delivered_milli": milli, "requested_milli": [0, 500, 7_500], "tolerance_bp": 1_000}
         vectors.append(make_vector(name, description, "group_buy_weights", "ok", **weights))
-    return vectors + build_price_list_vectors() + build_billing_vectors()
+    return vectors + build_price_list_vectors() + build_billing_vectors() + build_share_fee_vectors()
+
+
+def build_share_fee_vectors() -> list[Vector]:
+    vectors = []
+    for name, description, payer in (
+        ("share without a fee payer", "it has no fee of its own", {}),
+        ("share of a member's goods", "it has no fee of its own", {"fee_payer": bytes(20)}),
+        ("share of an outside supplier's goods", "the organizer owes its fee", {"fee_payer": BERT[:20]}),
+    ):
+        thread = OrderThread().from_buyer("request_quote", items=[["FLOUR", 6], ["SOAP", 2]], group_buy="spring")
+        thread = thread.from_seller("quote", **{**QUOTE, "fee_bp": 200, **payer})
+        thread = thread.from_buyer("place_order", quote=thread.last_id, shipping_method=0, total_minor=TOTAL)
+        thread = thread.from_seller("accept", number="2027-00001").from_seller("shipment", shipment=1, status="shipped")
+        letters = [data.hex() for data in thread.from_buyer("receive").messages]
+        vectors.append(make_vector(name, description, "share_fee", letters=letters))
+    return vectors
 
 
 def build_billing_vectors() -> list[Vector]:

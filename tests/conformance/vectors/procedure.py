@@ -102,6 +102,12 @@ def build_amendment_vectors() -> list[Vector]:
     add("withdrawn by another", "not the proposer", "not_entitled", withdraw("bert"))
     add("withdrawn twice", "it has an outcome", "poll_closed", withdraw("anna"), withdraw("anna"))
     add("withdrawn, unknown", "no such poll", "unknown_proposal", withdraw("anna"), fixture=BASE_STATE)
+    current = BASE_STATE.with_polls(structs.replace(MOTION, rules_version=2))
+    last_ms = MOTION.closes_at_ms - 1
+    add("refused by the payee", "just before voting closes", "ok", withdraw("cleo"), fixture=current, at_ms=last_ms)
+    add("refused too late", "voting has closed", "poll_closed", withdraw("cleo"), fixture=current, at_ms=last_ms + 1)
+    add("refused by another", "not the payee", "not_entitled", withdraw("bert"), fixture=current)
+    add("refused, version 1", "only the proposer can", "not_entitled", withdraw("cleo"))
     own = make_amendment("anna")
     other = make_amendment("bert", effect={**SPEND, "amount_minor": 500})
     majority = (make_endorsement("dora", other), other)

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
-from coopnode.protocol.durations import DAY_MS, to_month
+from coopnode.protocol.durations import DAY_MS, add_months, to_month
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
@@ -102,6 +102,16 @@ def test_group_buy_share_is_not_charged_a_second_fee() -> None:
     ]
 
 
+def test_share_that_names_the_organizer_bears_its_own_fee() -> None:
+    harness = OrderHarness()
+    payer = {"fee_payer": get_party_member_id(SELLER)}
+    harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"}, quote_fields=payer)
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
+    harness.send(OrderSide.BUYER, "receive")
+    assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 2]]) is None
+    assert [(entry.fee_minor, entry.share_fee_minor) for entry in get_sales(harness)] == [(119, 0), (-40, 0)]
+
+
 def test_group_buy_share_uses_fee_rate_at_time_of_quote() -> None:
     harness = OrderHarness()
     harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"})
@@ -181,6 +191,14 @@ def test_fee_is_rounded_half_up(net_minor: int, fee_bp: int) -> None:
 def test_month_of_timestamp_matches_calendar(when: datetime) -> None:
     at_ms = int(when.replace(tzinfo=UTC).timestamp() * 1_000)
     assert to_month(at_ms) == when.year * 100 + when.month
+
+
+@pytest.mark.parametrize(
+    ("month", "count", "expected"),
+    [(202612, 1, 202701), (202701, -1, 202612), (202703, -27, 202412), (202706, 0, 202706)],
+)
+def test_adding_months_crosses_years(month: int, count: int, expected: int) -> None:
+    assert add_months(month, count) == expected
 
 
 def test_sales_root_is_order_independent() -> None:

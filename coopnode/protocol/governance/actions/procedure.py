@@ -69,6 +69,8 @@ def _get_poll_in_notice(statement: SignedStatement, state: CoopState) -> PollSta
 
 def _withdraw(statement: SignedStatement, state: CoopState) -> CoopState:
     poll = _get_poll(statement, state)
+    if poll.is_refusable_by(statement.member_id, state.time_ms):
+        return state.with_outcome(poll, PollResult.WITHDRAWN)
     _require(poll.is_withdrawable(state.time_ms), "voting has started", RejectionReason.POLL_CLOSED)
     _require(
         poll.is_controlled_by(statement.member_id),
