@@ -74,6 +74,8 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
     stage, text = _describe_delivery(ballot, context.require_state(), governance.get_member_name, is_open=is_open)
+    if state == "notice":
+        text += " " + _("An amendment or nomination during the discussion would void it, so check back.")
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
 
 

@@ -73,6 +73,7 @@ def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
 
 def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
     """Return the proposal to sign, deriving omitted fields from what it proposes. Raises NodeError."""
+    proposal_checks.check_title(request.title)
     try:
         effect = _build_effect(tx, context, request.effect)
     except (ValueError, KeyError) as error:

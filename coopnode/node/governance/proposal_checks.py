@@ -93,6 +93,12 @@ def _check_rule(rule: RuleRow) -> None:
             _check_duration(Message("Delay before taking effect"), timelock_ms, *RULE_BOUNDS["timelock_ms"])
 
 
+def check_title(title: str) -> None:
+    """Reject a blank title."""
+    if not title.strip():
+        raise InvalidInputError("A proposal needs a title: the question that members vote on.")
+
+
 def check_options(method: str, options: Sequence[str]) -> None:
     """Reject options that voters could not tell apart, or could not select by typing their text."""
     names = [parsing.normalize_option(option) for option in options]

@@ -180,6 +180,8 @@ class ProposalProcedure(Struct):
     adopted: tuple[AdoptedAmendment, ...]
     candidates: tuple[ElectionCandidate, ...]
     can_withdraw: bool
+    can_refuse: bool
+    """Whether this member is the payee, and can withdraw it for that reason."""
     can_amend: bool
     can_nominate: bool
     can_accept: bool

@@ -117,6 +117,8 @@ def cast_ballot(
         raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")
     if context.member_id not in poll.electorate:
         if context.member_id == poll.interested_id:
+            if poll.is_refusable_by(context.member_id, context.env.now_ms()):
+                raise NodeError("You are recused as the payee. If you do not want the money, withdraw the proposal.")
             raise NodeError("You are recused from this vote because you are its subject or payee. You can comment.")
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")

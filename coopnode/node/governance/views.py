@@ -138,6 +138,10 @@ class GovernanceView:
         ]
         all_statements = {item.statement_id: item for item in (*archived, *items)}.values()
         is_pending = self.get_state(poll_id) == "proposed"
+        seconder_ids = [item.member_id for item in items if item.kind == statements.SECOND]
+        if is_pending:
+            # Only the seconds of members who can still vote open a poll.
+            seconder_ids = [member_id for member_id in seconder_ids if self._state.is_active(member_id)]
         rule = self._serialize_rule(proposal, poll)
         return schemas.ProposalDetailSchema(
             **asdict(self.serialize_summary(proposal)),
@@ -147,7 +151,7 @@ class GovernanceView:
             rule=rule,
             warnings=self._list_warnings(proposal, rule),
             allowed_range=(poll.low, poll.high) if poll is not None and fields["method"] == effects.MEDIAN else None,
-            seconders=tuple(self.get_member_name(item.member_id) for item in items if item.kind == statements.SECOND),
+            seconders=tuple(self.get_member_name(member_id) for member_id in seconder_ids),
             required_seconders=poll_lifecycle.count_required_seconds(proposal, self._state) if is_pending else 0,
             secrecy=self._serialize_secrecy(proposal),
             ballots=self._serialize_ballots(proposal, all_statements),

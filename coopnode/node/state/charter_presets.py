@@ -39,25 +39,31 @@ _RETAIL_QUORUMS = {
     charter.RECALL: Fraction(1, 4),
 }
 
+_BASE_RULES = {
+    **DEFAULT_RULES,
+    charter.SUSPENSION: replace(DEFAULT_RULES[charter.SUSPENSION], threshold=Fraction(3, 4)),
+}
+"""The accused has no vote, so at two thirds, two of four members could suspend the others and then decide alone."""
+
 _BASE_POLICY: dict[str, PolicyValue] = {"founding_ms": DAY_MS}
 """The founder alone chooses the voters only while the others have little to lose."""
 
 CHARTER_PRESETS: Mapping[str, CharterPreset] = {
     "worker": CharterPreset(
         "businesses that know each other; every member votes",
-        DEFAULT_RULES,
+        _BASE_RULES,
         {**_BASE_POLICY, "fee_bp": 0, "seconders": 1},
     ),
     # Many members with low turnout: lower quorums, more seconders, earlier dormancy.
     "retail": CharterPreset(
         "retailers and consumer co-ops with hundreds of members or more",
-        {name: replace(rule, quorum=_RETAIL_QUORUMS.get(name, rule.quorum)) for name, rule in DEFAULT_RULES.items()},
+        {name: replace(rule, quorum=_RETAIL_QUORUMS.get(name, rule.quorum)) for name, rule in _BASE_RULES.items()},
         {**_BASE_POLICY, "fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10},
     ),
     # Members attest how and where each other's food is produced.
     "food": CharterPreset(
         "food growers, producers and shops that vouch for each other",
-        DEFAULT_RULES,
+        _BASE_RULES,
         {
             **_BASE_POLICY,
             "fee_bp": 200,
@@ -71,7 +77,7 @@ CHARTER_PRESETS: Mapping[str, CharterPreset] = {
     "distributors": CharterPreset(
         "wholesalers and importers; new members are admitted by vote",
         {
-            **DEFAULT_RULES,
+            **_BASE_RULES,
             charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(2, 3), 7 * DAY_MS),
             charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(1, 2), 30 * DAY_MS),
         },

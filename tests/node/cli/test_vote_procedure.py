@@ -24,7 +24,7 @@ def test_proposer_withdraws_until_voting_opens(net: InMemoryCoop, members: Membe
     assert "Only the proposer" in bert.run_failing("vote", "withdraw", poll)
     assert "only possible until voting opened" in anna.run_failing("vote", "withdraw", running)
     anna.run_ok("vote", "withdraw", poll)
-    assert "Withdrawn by the proposer" in bert.run_ok("vote", "show", poll)
+    assert "Withdrawn by its proposer" in bert.run_ok("vote", "show", poll)
     assert "has been withdrawn" in bert.run_failing("vote", "cast", poll, "yes")
     assert "'Van' is withdrawn by anna." in bert.run_ok("minutes")
 

@@ -7,7 +7,10 @@ import pytest
 from coopnode.node.governance.members.rpc_schemas import AttestMember
 from coopnode.node.governance.rpc_schemas import SecondProposal
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
+from coopnode.protocol.governance import tally
+from coopnode.protocol.governance.charter import SUSPENSION
 from coopnode.protocol.governance.parameters import get_criteria
+from coopnode.protocol.governance.tally import PollQuestion
 from tests.node.governance.admissions import invite
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
@@ -48,3 +51,11 @@ def test_three_can_join_and_two_can_call_a_vote(
         assert bytes.fromhex(poll) not in get_coop_state(net).polls
         net.run_operation("bert", rpc(SecondProposal), proposal=poll)
         assert bytes.fromhex(poll) in get_coop_state(net).polls
+
+
+@pytest.mark.parametrize("charter", sorted(CHARTER_PRESETS.keys() - {"fast"}))
+def test_half_of_the_members_cannot_suspend_one_of_the_other_half(charter: str) -> None:
+    question = PollQuestion("yes_no", 0, 1, (), CHARTER_PRESETS[charter].rules[SUSPENSION].threshold, 0, 0, min_yes=2)
+    for half in range(2, 10):
+        assert not tally.count_choices(question, ["yes"] * half + ["no"] * (half - 1)).passed
+    assert tally.count_choices(question, ["yes", "yes"]).passed, "two of three"

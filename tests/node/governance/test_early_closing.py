@@ -176,6 +176,7 @@ def test_ballot_that_an_amendment_voids_is_awaited_again(coop: InMemoryCoop) -> 
     poll = propose(coop, effect=SPENDING)
     cast_ballots(coop, poll, cora="yes")
     assert count_awaited() == [0, 0]
+    assert "would void it" in coop.run_operation("cora", rpc(GetProposal), proposal=poll)["own_ballot"]["text"]
     coop.run_operation("anna", rpc(AmendProposal), proposal=poll, values={"amount": "5000"})
     advance_time(coop, 3)
     assert count_awaited() == [0, 1]

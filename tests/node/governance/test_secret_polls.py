@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
+from coopnode.node.governance.procedure.rpc_schemas import WithdrawProposal
 from coopnode.node.governance.rpc_schemas import (
     CastBallot,
     CreateProposal,
@@ -126,6 +127,18 @@ def test_secret_fee_vote_reveals_only_totals_and_belenios_accepts_it(coop: InMem
     assert audit["text"].endswith("1 count recomputed; no faults found.")
     assert_quiescent(coop)
     assert_belenios_accepts(coop.run_operation("carl", rpc(ExportSecretPoll), proposal=poll)["archive"])
+
+
+def test_payee_can_end_a_secret_vote_that_has_ballots(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.protocol.governance.recusal.MIN_VOTERS_AFTER_RECUSAL", 5)  # It needs five voters.
+    spend = {"kind": "spend", "amount_minor": 500_000, "currency": "EUR", "to": "Van", "payee": "carl"}
+    poll = open_poll(coop, effect=spend, secret=True, window_ms=10_000)
+    cast_ballots(coop, poll, anna="yes", bert="no")
+    coop.run_operation("carl", rpc(WithdrawProposal), proposal=poll)
+    wait_for(coop, poll, "withdrawn")
+    assert not any(load_secrets(coop, name) for name in FIVE)
+    assert coop.run_operation("bert", rpc(VerifyMinutes))["text"].endswith("no faults found.")
+    assert_quiescent(coop)
 
 
 def test_decisions_about_a_person_are_secret_by_default(coop: InMemoryCoop) -> None:

@@ -170,8 +170,10 @@ def test_invalid_proposal_or_ballot_gives_clear_error(five_members: InMemoryCoop
         InvalidInputError, match="one decision can set the fee on members' sales to between 0 % and 1 %"
     ):
         open_poll(five_members, effect={"kind": "set_parameter", "name": "fee_bp", "value": 500})
-    with pytest.raises(InvalidInputError, match="Invalid proposal"):
+    with pytest.raises(InvalidInputError, match="needs a title"):
         open_poll(five_members, title="")
+    with pytest.raises(InvalidInputError, match="Invalid proposal"):
+        open_poll(five_members, title="Long " * 1_000)
     with pytest.raises(NotFoundError, match="No proposal ID starts with 'abc'"):
         cast_ballots(five_members, "abc", anna="yes")
     poll = open_poll(five_members)

@@ -43,6 +43,8 @@ def test_majority_amends_against_the_proposer(net: InMemoryCoop, members: Member
     anna, bert, carl, dora, emil = members
     poll = propose(anna, "Fee", "--text", "We need money.", "--set", "fee=1%", "--opens", "1m")
     assert "changes nothing" in bert.run_failing("vote", "amend", poll, "--value", "1%")
+    assert "needs a title" in bert.run_failing("vote", "amend", poll, "--title", " ")
+    assert "needs a title" in bert.run_failing("vote", "propose", " ")
     assert "out of range" in bert.run_failing("vote", "amend", poll, "--value", "9%")
     assert "no 'amount' to amend" in bert.run_failing("vote", "amend", poll, "--amount", "5")
     (pending,) = bert.run_json("vote", "amend", poll, "--value", "0.5%")["procedure"]["pending"]
@@ -111,6 +113,19 @@ def test_payee_and_subject_are_recused(net: InMemoryCoop, members: Members) -> N
     anna.run_ok("vote", "cast", payment, "yes")
     wait(net, 7)
     assert "1 yes, 0 no; two yes votes are needed" in bert.run_ok("vote", "show", payment)
+
+
+def test_opponent_who_is_named_as_the_payee_can_end_the_vote(net: InMemoryCoop, members: Members) -> None:
+    anna, bert, carl, *_ = members
+    payment = propose(anna, "Van", "--spend", "5000", "EUR", "--to", "Anna", "--payee", "carl")
+    wait(net, 1)
+    anna.run_ok("vote", "cast", payment, "yes")
+    assert "withdraw the proposal" in carl.run_failing("vote", "cast", payment, "no")
+    assert "Only the proposer" in bert.run_failing("vote", "withdraw", payment)
+    carl.run_ok("vote", "withdraw", payment)
+    wait(net, 7)
+    assert "Withdrawn by its proposer or payee" in bert.run_ok("vote", "show", payment)
+    assert_quiescent(net)
 
 
 def test_proxy_counts_unless_overridden_or_revoked(net: InMemoryCoop, members: Members) -> None:

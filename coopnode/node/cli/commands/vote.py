@@ -328,7 +328,8 @@ def _write_calendar(state: CliContext, path: str) -> None:
 def withdraw(state: CliContext, proposal: str) -> None:
     """Withdraw your PROPOSAL.
 
-    This is possible until voting opens, unless a majority has amended the proposal.
+    This is possible until voting opens, unless a majority has amended the proposal. Under rules version 2, the payee
+    of a spending proposal can withdraw it until voting closes.
     """
     _print_update(state.execute_and_broadcast(procedure_schemas.WithdrawProposal(proposal)), "withdrawal")
 

@@ -153,7 +153,7 @@ def describe_stage(proposal: ProposalView) -> str:
         case "rejected":
             return f"Not passed (minutes entry {proposal.block})."
         case "withdrawn":
-            return "Withdrawn by the proposer before voting opened."
+            return "Withdrawn by its proposer or payee."
         case "no_quorum":
             return f"Not passed: the quorum was missed twice (minutes entry {proposal.block})."
         case _:

@@ -190,8 +190,6 @@ def propose(
     A proposal is either a resolution or a change that takes effect automatically once passed. The co-op's rules
     (`coopnode policy`) set the discussion period, voting period and required majority.
     """
-    if not title.strip():
-        raise InvalidInputError("A proposal needs a title: the question that members vote on.")
     effect = _build_effect(EffectOptions(**effect_options))
     request = rpc_schemas.CreateProposal(
         title=title,

@@ -60,8 +60,11 @@ def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> Pol
 
 
 def withdraw_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.WithdrawProposal) -> ProposalView:
-    """Withdraw this member's proposal."""
+    """Withdraw this member's proposal, or one that would pay them."""
     proposal = find_proposal(tx, context, request.proposal)
+    poll = context.require_state().polls.get(proposal.statement_id)
+    if poll is not None and poll.is_refusable_by(context.member_id, context.env.now_ms()):
+        return _publish_about(tx, context, statements.WITHDRAWAL, proposal.statement_id)
     if proposal.member_id != context.member_id:
         raise NodeError("Only the proposer can withdraw a proposal.")
     is_pending = GovernanceView(tx, context).get_state(proposal.statement_id) == "proposed"
@@ -83,6 +86,8 @@ def amend_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.A
     proposal_checks.check_effect(context.require_state(), wording["effect"])
     get_name = context.get_trading_names(tx).get_name
     proposal_checks.check_rules_version(context.require_state(), wording["effect"], get_name)
+    if request.title is not None:
+        proposal_checks.check_title(request.title)
     if request.options is not None:
         if poll.effect["kind"] == "elect" or not fields["options"]:
             raise InvalidInputError("This proposal has no options to amend. In an election, nominate a candidate.")

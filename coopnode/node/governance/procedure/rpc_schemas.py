@@ -14,7 +14,7 @@ from coopnode.node.governance.rpc_schemas import ProposalView
 
 
 class WithdrawProposal(RpcRequest[ProposalView], tag="vote.withdraw"):
-    """Withdraw this member's proposal before voting opens."""
+    """Withdraw this member's proposal before voting opens, or one that would pay them before it closes."""
 
     permission = Permission.GOVERNANCE_VOTE
     proposal: str

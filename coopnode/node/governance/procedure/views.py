@@ -57,6 +57,9 @@ def serialize_procedure(
         adopted=tuple(_iter_adopted_amendments(governance, poll_id)),
         candidates=candidates,
         can_withdraw=is_controller or (stage == "proposed" and proposal.member_id == member_id),
+        can_refuse=poll is not None
+        and stage in ("notice", "open")
+        and poll.is_refusable_by(member_id, context.env.now_ms()),
         can_amend=(is_controller or is_voter) and kind not in ("appeal", "hold"),
         can_nominate=is_voter and kind == "elect",
         can_accept=stage in ("notice", "open") and own_status == revisions.NOMINATED,

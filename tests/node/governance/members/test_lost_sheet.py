@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import os
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -21,7 +22,7 @@ from coopnode.node.governance.members.rpc_schemas import (
 )
 from coopnode.node.governance.procedure.rpc_schemas import GiveProxy
 from coopnode.node.governance.rpc_schemas import CreateProposal, RekeyEffect, SecondProposal
-from coopnode.node.p2p.outdated_peers import withhold_unverifiable
+from coopnode.node.p2p.outdated_peers import is_left_behind, withhold_unverifiable
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state import keystore, suspect_threads
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
@@ -33,7 +34,7 @@ from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_enc
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.protocol.p2p.messages import DeltaResponse, PushMessage, TrieResponse
+from coopnode.protocol.p2p.messages import DeltaResponse, PushMessage, TrieResponse, WireMessage
 from tests.support.key_recovery import start_recovery
 from tests.support.members import InMemoryCoop, MemberNode, make_environment, sign_contact
 from tests.support.rpc import rpc
@@ -439,7 +440,9 @@ def test_node_left_behind_gets_only_what_it_can_verify(net: InMemoryCoop, monkey
     found_coop(net, monkeypatch, 3)
     anna, bert, cora = (net[name].member_id for name in NAMES[:3])
 
-    def count_relayed(sender: bytes, *, is_outdated: bool = True) -> tuple[int, int]:
+    def count_relayed(
+        sender: bytes, *, is_outdated: bool = True, is_stuck: bool = False, neighbors_hash: bytes = b""
+    ) -> tuple[int, int]:
         """Return how many of anna's head and contact statement go to cora."""
         context = net["bert"].context
         coop = context.require_coop()
@@ -447,10 +450,16 @@ def test_node_left_behind_gets_only_what_it_can_verify(net: InMemoryCoop, monkey
             coop = replace(coop, state=dataclasses.replace(coop.state, versions={}))
         head, *_ = context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD, anna))
         contact = sign_contact(net["anna"], "Anna", epoch=decode_head(head.data).version.epoch)
-        push = withhold_unverifiable(coop, sender, cora, PushMessage([head.data], [contact], []))
+        slot = coop.state.policy_entries["rules_version"].slot if is_stuck else coop.state.slot
+        connection: Any = SimpleNamespace(peer=cora, chain_slot=slot, neighbors_hash=neighbors_hash)
+
+        def adapt(message: WireMessage) -> WireMessage:
+            return withhold_unverifiable(coop, sender, message) if is_left_behind(coop.state, connection) else message
+
+        push = adapt(PushMessage([head.data], [contact], []))
         assert isinstance(push, PushMessage)
         for response in (DeltaResponse(1, head.data, []), TrieResponse(1, head.data, b"", [])):
-            assert (withhold_unverifiable(coop, sender, cora, response) == response) is bool(push.heads)
+            assert (adapt(response) == response) is bool(push.heads)
         return len(push.heads), len(push.statements)
 
     ask_for_sheet(net)
@@ -461,6 +470,8 @@ def test_node_left_behind_gets_only_what_it_can_verify(net: InMemoryCoop, monkey
     assert_shop_goes_on(net)
     assert count_relayed(bert) == (0, 0)
     assert count_relayed(anna) == count_relayed(bert, is_outdated=False) == (1, 1)
+    assert count_relayed(bert, is_outdated=False, is_stuck=True) == (0, 0), "a thief has announced the version"
+    assert count_relayed(bert, is_outdated=False, is_stuck=True, neighbors_hash=bytes(32)) == (1, 1), "catching up"
 
 
 @pytest.mark.parametrize("change", ["recovery", "rotation"])
