@@ -29,12 +29,14 @@ _HEARTBEAT_TOPIC = statements.HEARTBEAT.encode()
 
 
 class SellerAbsence(StrEnum):
-    """What buyers are told about a silent seller."""
+    """What buyers are told about a seller who will not answer now."""
 
     AWAY = "away"
     """Orders wait until the seller is back."""
     CLOSED = "closed"
     """The seller has been away for so long that this site takes no orders for them."""
+    HOLIDAY = "holiday"
+    """The seller has announced that they take no orders. `load_visibility` adds this."""
 
 
 class _AbsenceSnapshot(Struct, frozen=True):

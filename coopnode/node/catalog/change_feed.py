@@ -16,10 +16,11 @@ from itertools import islice
 from msgspec import Struct
 
 from coopnode.node.catalog.queries import parse_sku
+from coopnode.node.catalog.visibility import CatalogVisibility
 from coopnode.node.state.supervision import wait_for_event
 from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.catalog.records import HIDDEN, LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 
 MAX_ENTRIES = 10_000
@@ -34,6 +35,8 @@ class CatalogChangeKind(StrEnum):
     """A listing or its stock changed."""
     CATALOG = "catalog"
     """Too much of a member's catalog changed to report listings individually."""
+    VISIBILITY = "visibility"
+    """This site shows a member's catalog differently, for example because they have left."""
     BLOCK = "block"
     """A new block of the co-op's governance chain was finalized."""
 
@@ -57,6 +60,7 @@ class ChangeFeed:
         self._changes: deque[CatalogChangeEvent] = deque(maxlen=max_entries)
         self._changed = asyncio.Event()
         self._block_slot = -1
+        self._visibility: CatalogVisibility | None = None
         self.last_number = 0
         """Number of the latest change."""
         self.is_closed = False
@@ -65,6 +69,8 @@ class ChangeFeed:
 
     def record_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges]) -> None:
         """Record which listings a catalog change affects."""
+        if HIDDEN in changed:
+            self._notify()  # Subscribers then reload the visibility.
         changes = [change for name, change in changed.items() if name in (LISTING, STOCK)]
         if stream.number != STREAM_PUBLIC or not changes:
             return
@@ -77,6 +83,17 @@ class ChangeFeed:
             for sku in _get_skus(keys):
                 self._append(CatalogChangeKind.LISTING, stream.member_id, sku)
         self._notify()
+
+    def record_visibility(self, visibility: CatalogVisibility) -> None:
+        """Record whose catalogs are shown differently than at the last call.
+
+        Subscribers call this as they poll, because holds and absences also change with the clock alone.
+        """
+        previous = self._visibility or visibility
+        self._visibility = visibility
+        for member_id in sorted({member_id for member_id, _ in visibility.restrictions ^ previous.restrictions}):
+            self._append(CatalogChangeKind.VISIBILITY, member_id)
+            self._notify()
 
     def record_block(self, block_slot: int) -> None:
         """Record a newly finalized governance block. Repeats are ignored."""
@@ -93,7 +110,8 @@ class ChangeFeed:
 
     def list_incoming(self, own_id: bytes, limit: int) -> list[CatalogChangeEvent]:
         """Return the latest changes to other members' catalogs, newest first."""
-        incoming = (change for change in reversed(self._changes) if change.member_id not in (own_id, b""))
+        kinds = (CatalogChangeKind.LISTING, CatalogChangeKind.CATALOG)
+        incoming = (change for change in reversed(self._changes) if change.kind in kinds and change.member_id != own_id)
         return list(islice(incoming, limit))
 
     async def wait(self, seconds: float) -> None:

@@ -104,7 +104,8 @@ SellerAbsenceName = Annotated[
     str,
     describe_field(
         "away: the seller's node has been silent for days, and an order waits for its return. closed: it has been "
-        "silent for weeks, and this site takes no orders for the seller."
+        "silent for weeks, and this site takes no orders for the seller. holiday: the seller has closed for some days, "
+        "and takes no orders."
     ),
 ]
 CutOffSinceMs = Annotated[

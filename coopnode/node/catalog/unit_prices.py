@@ -6,6 +6,7 @@ a known unit.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from decimal import Decimal
@@ -93,6 +94,12 @@ def get_quantity_step(listing: ListingDetails) -> Quantity:
     return Decimal("0.001") if is_loose(listing) else 1
 
 
+def get_default_quantity(listing: ListingDetails) -> Quantity:
+    """Return what "Add to cart" adds: the one unit that the price is for, or the next quantity that can be ordered."""
+    step = decode_decimal(listing.get("quantity_step", 1))
+    return decode_decimal(math.ceil(Decimal(listing.get("min_quantity") or 1) / step) * step)
+
+
 def is_loose(listing: ListingDetails) -> bool:
     """Return whether a listing is priced per kilogram, liter or meter, and nothing shows that it is packaged."""
     return (
@@ -100,6 +107,11 @@ def is_loose(listing: ListingDetails) -> bool:
         and not (listing.get("gtin") or listing.get("deposit_minor"))
         and parse_title_amount(listing["title"].casefold()) is None
     )
+
+
+def is_priced_by_measure(listing: ListingDetails) -> bool:
+    """Return whether a price needs its unit beside it, because it is not that of one package."""
+    return is_loose(listing) or (bool(get_measure_unit(listing)) and get_quantity_step(listing) != 1)
 
 
 def is_weighed_out(listing: ListingDetails) -> bool:

@@ -11,7 +11,7 @@ A seller who has long been away is only left out of searches and orders. Their p
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from hashlib import sha256
@@ -20,6 +20,7 @@ from weakref import WeakKeyDictionary
 
 from coopnode.common.unicode import normalize_visible
 from coopnode.node.catalog.absences import SellerAbsence, load_absences
+from coopnode.node.catalog.holiday_calendar import HolidayCalendar
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -86,6 +87,13 @@ class CatalogVisibility:
         """The targets that are single listings."""
         return frozenset(target for target in self.targets if target.sku)
 
+    @cached_property
+    def restrictions(self) -> frozenset[tuple[bytes, Hashable]]:
+        """(member ID, restriction) pairs. A member's pairs differ if their catalog is shown differently."""
+        hidden_members = ((member_id, "hidden") for member_id in self._hidden_members)
+        targets = ((target.member_id, target) for target in self.targets)
+        return frozenset((*hidden_members, *targets, *self.absences.items()))
+
     def shows_member(self, member_id: bytes) -> bool:
         """Return False if a member is hidden, on hold or suspended, or has left."""
         return member_id not in self._hidden_members
@@ -130,6 +138,7 @@ class _CachedVisibility(NamedTuple):
     state: CoopState
     holds: tuple[moderation.ModerationTarget, ...]
     absences: Mapping[bytes, SellerAbsence]
+    calendar: HolidayCalendar
     visibility: CatalogVisibility
 
 
@@ -144,20 +153,28 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
     sole_seller = context.member_id if context.has_left else None
     holds = () if sole_seller else tuple(hold.target for hold in get_holds_in_force(context).values())
     revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
-    absences = load_absences(tx, context)
     cached = _CACHE.get(context)
+    calendar = HolidayCalendar() if cached is None else cached.calendar
+    if cached is None or cached.revision != revision:
+        calendar = calendar.refresh(tx)
+    absences = _add_holidays(load_absences(tx, context), calendar.list_closed(context.env.now_ms()))
     if (
         cached is None
         or cached.state is not state
-        or cached.absences is not absences
-        or (cached.revision, cached.holds) != (revision, holds)
+        or (cached.revision, cached.holds, cached.absences) != (revision, holds, absences)
     ):
         hidden = (record.target for record in list_own_hiding_records(tx, context) if not record.ended_ms)
         visibility = CatalogVisibility(state, (*holds, *hidden), absences, sole_seller=sole_seller)
         if cached is not None and cached.state is state and cached.visibility.tag == visibility.tag:
             visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
-        cached = _CACHE[context] = _CachedVisibility(revision, state, holds, absences, visibility)
+        cached = _CACHE[context] = _CachedVisibility(revision, state, holds, absences, calendar, visibility)
     return cached.visibility
+
+
+def _add_holidays(absences: Mapping[bytes, SellerAbsence], on_holiday: list[bytes]) -> Mapping[bytes, SellerAbsence]:
+    """A holiday explains a seller's silence, until that has lasted so long that their products leave the searches."""
+    open_ids = [member_id for member_id in on_holiday if absences.get(member_id) is not SellerAbsence.CLOSED]
+    return {**absences, **dict.fromkeys(open_ids, SellerAbsence.HOLIDAY)} if open_ids else absences
 
 
 def get_holds_in_force(context: NodeContext) -> dict[bytes, HoldEntry]:

@@ -15,6 +15,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.i18n import find_zone
 from coopnode.common.inputs import parse_date, parse_period_ms
 from coopnode.node.catalog import shipping_terms
+from coopnode.node.catalog.holidays import HOLIDAY_KIND, MAX_HOLIDAYS, MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.catalog.rpc_schemas import PublishResult
@@ -33,7 +34,6 @@ from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping import delivery_days, pickup_places, schedules
 from coopnode.shop.shipping import rpc_schemas as schemas
-from coopnode.shop.shipping.holidays import HOLIDAY_KIND, MAX_HOLIDAYS, MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 

@@ -9,8 +9,8 @@ from msgspec import Struct
 from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.holidays import MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.node.catalog.rpc_schemas import PublishResult
-from coopnode.shop.shipping.holidays import MAX_MESSAGE_CHARS, ShopHoliday
 
 MAX_ADDRESS_BYTES = 500
 

@@ -10,7 +10,7 @@ from coopnode.common.schemas import ApiResponse, TimestampMs, describe_field
 from coopnode.node.catalog.schemas import PriceSchema
 
 ShippingMethodName = Annotated[
-    str, Meta(max_length=120, description="Shipping method name; empty selects the cheapest.")
+    str, Meta(max_length=120, description="Its name; empty for the cheapest delivery to the address, or else pickup.")
 ]
 ShippingKindName = Annotated[
     Literal["ship", "pickup", "hub", "none"],

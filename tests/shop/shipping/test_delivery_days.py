@@ -12,18 +12,26 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.catalog.visibility import load_visibility
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts, buyer_automation
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.automatic_texts import CHECKING_DAY
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, RemoveHoliday, SetHoliday
+from coopnode.shop.shipping.rpc_schemas import (
+    ListDeliveryDays,
+    RemoveDeliveryDays,
+    RemoveHoliday,
+    SetHoliday,
+    SetShippingMethod,
+)
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from tests.shop.shipping.schedules import set_days, set_time, to_ms
 from tests.support.notifications import take_due_emails
@@ -127,6 +135,34 @@ def test_guest_is_warned_once_of_an_order_unconfirmed_the_day_before(
     assert count_warnings("2027-03-04 12:01Z") == is_seller_off
     shop.post.execute("bert", lambda tx, context: MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, row.thread_id))
     assert count_warnings("2027-03-04 15:00Z") == 0
+
+
+@pytest.mark.parametrize(
+    ("is_accepted", "cutoff_days", "due"),
+    [(False, 1, "2027-03-03 12"), (True, 2, "2027-03-03 12"), (False, 2, "2027-03-02 17")],
+)
+def test_guest_is_reminded_once_of_an_answer_that_holds_up_their_order(
+    shop: OrderEnvironment, is_accepted: bool, cutoff_days: int, due: str
+) -> None:
+    context = shop.net["bert"].context
+    context.config = replace(context.config, smtp_server="127.0.0.1:1")
+    limit = buyer_automation.PriceLimit(10_000 if is_accepted else 1, "EUR", "pick-up")
+    draft = checkout.SellerOrderDraft(shop.net["anna"].member_id, (("flour", 1),), limit, delivery_date=FRIDAY)
+    set_days(shop, method="pick-up", cutoff_days=cutoff_days)
+    customer = {"name": "Gil", "email": "gil@example.org"}
+    shop.post.execute("bert", lambda tx, context: checkout.check_out(tx, context, "token", [draft], customer, {}))
+    (row,) = context.database.read(checkout.list_checkout_orders, context, "token")
+    if is_accepted:
+        shop.post.execute("anna", rpc(AmendOrder), order=row.thread_id.hex(), changes={"quantities": [["flour", 2]]})
+
+    def count_reminders(at: str) -> int:
+        set_time(shop, at)
+        shop.post.execute("bert", lambda tx, context: MessageBox(tx, context).run_timers())
+        emails = context.database.write(take_due_emails, context, "")
+        return sum(email.subject.startswith("Reminder: anna needs your answer") for email in emails)
+
+    hour_before = f"{due[:-2]}{int(due[-2:]) - 1}"
+    assert [count_reminders(at) for at in (f"{hour_before}:59Z", f"{due}:01Z", f"{due}:50Z")] == [0, 1, 0]
 
 
 def test_seller_who_was_off_at_the_cutoff_decides_about_the_day(shop: OrderEnvironment) -> None:
@@ -257,6 +293,38 @@ def test_several_holidays_are_kept_and_canceled_one_by_one(shop: OrderEnvironmen
         run(shop, RemoveHoliday)
     run(shop, RemoveHoliday, first_day=FRIDAY)
     assert list_published_days(shop)[0] == FRIDAY
+
+
+def test_order_for_a_day_after_the_holiday_may_arrive_during_it(shop: OrderEnvironment) -> None:
+    run(shop, SetHoliday, first_day="2027-03-03", last_day="2027-03-04")
+    shop.net.offline.add("anna")
+    order = shop.buy(data={"delivery_date": NEXT_TUESDAY})
+    set_time(shop, "2027-03-03 10:00Z")
+    shop.net.offline.clear()
+    shop.post.retry_now("bert")
+    shop.post.deliver_all()
+    assert shop.view_order("bert", order)["status"] == "accepted"
+
+
+def test_listings_and_members_say_that_their_seller_is_on_holiday(shop: OrderEnvironment) -> None:
+    def get_absence(at: str) -> str:
+        set_time(shop, at)
+        context = shop.net["bert"].context
+        return context.database.read(load_visibility, context).absences.get(shop.net["anna"].member_id, "")
+
+    assert get_absence("2027-03-01 10:00Z") == ""
+    run(shop, SetHoliday, first_day="2027-03-02", last_day="2027-03-02")
+    assert [get_absence(f"2027-03-0{day} 10:00Z") for day in (1, 2, 3)] == ["", "holiday", ""]
+    run(shop, SetHoliday, first_day="2027-03-03", last_day="2027-03-03")
+    assert get_absence("2027-03-03 10:00Z") == "holiday"
+    run(shop, RemoveHoliday)
+    assert get_absence("2027-03-03 10:01Z") == ""
+
+
+def test_delivery_below_its_minimum_does_not_become_a_pickup(shop: OrderEnvironment) -> None:
+    run(shop, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", minimum_minor=500)
+    orders = [shop.buy(("flour", quantity), data={"delivery_date": FRIDAY}) for quantity in (1, 2)]
+    assert [shop.view_order("bert", order)["status"] for order in orders] == ["quoted", "accepted"]
 
 
 def test_method_is_found_in_any_case(shop: OrderEnvironment) -> None:

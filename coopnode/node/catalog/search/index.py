@@ -51,7 +51,7 @@ from coopnode.node.catalog.seller_share import get_seller_share, share_first_pag
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "15"
+INDEX_FORMAT = "16"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000

@@ -88,8 +88,10 @@ def _read_words(text: str) -> tuple[tuple[QueryWord, ...], tuple[str, ...]]:
         following = tokens[position].text if position < len(tokens) else ""
         if token.text in NEGATIONS or (token.text == "no" and following.isalpha()):
             is_negated = True
+            was_negated = False
         elif token.text in stop_words and (following or len(token.text) > 1):  # Keeps the letter in "vitamin A".
-            is_negated = is_negated or (was_negated and token.text in CONJUNCTIONS)
+            if was_negated:  # "And" continues a list of what is absent, but "and with" ends it.
+                is_negated = token.text in CONJUNCTIONS
         else:
             if is_negated or token.is_absent:
                 excluded.append(token.text)

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain
 from pathlib import Path
+from sys import intern
 
 from msgspec import Struct
 
@@ -93,7 +94,8 @@ class ProductThesaurus:
         for group in paragraphs.values():
             self._exclusive |= dict.fromkeys(group, frozenset(group))
         for name in chain.from_iterable(self._names.values()):
-            key = tuple(stem_word(word, name.language) for word in name.words)
+            # Most of these words never occur in a catalog, so they stay out of the cache of stems.
+            key = tuple(intern(stem_word.__wrapped__(word, name.language)) for word in name.words)
             names_by_stems = self._names_by_stems[name.language]
             names_by_stems[key] = (*names_by_stems.get(key, ()), name)
             max_lengths = self._max_lengths[name.language]
@@ -180,12 +182,13 @@ class ProductThesaurus:
                 raise ValueError(
                     f"{columns[0].strip()!r} lists narrower concepts that are not defined: {', '.join(unknown)}"
                 )
-            children[concept] = tuple(ids_by_name[child_name] for child_name in child_names)
+            if child_names:
+                children[concept] = tuple(ids_by_name[child_name] for child_name in child_names)
         for concept in children:
             descendants = {concept}
             pending = [concept]
             while pending:
-                new = set(children[pending.pop()]) - descendants
+                new = set(children.get(pending.pop(), ())) - descendants
                 descendants |= new
                 pending += new
             self._narrower[concept] = frozenset(descendants)
@@ -286,8 +289,8 @@ def _iter_aisles(text: str) -> Iterator[tuple[str, ...]]:
 
 
 def _parse_name(concept: int, text: str, language: str) -> ConceptName:
-    plain = text.strip("~*?")
-    tokens = tuple(word for word in tokenizer.split_words(tokenizer.fold_text(plain)) if word not in STOP_WORDS)
+    plain = intern(text.strip("~*?"))  # A name, its words and their stems are often the same string.
+    tokens = tuple(intern(word) for word in tokenizer.split_words(tokenizer.fold_text(plain)) if word not in STOP_WORDS)
     if not 0 < len(tokens) <= _MAX_NAME_WORDS:
         raise ValueError(f"a name must have 1 to {_MAX_NAME_WORDS} words: {text!r}")
     return ConceptName(concept, plain, tokens, language, text[0] == "~", text[-1] in "*?", text[-1] == "?")

@@ -113,12 +113,13 @@ def _scan_title(
             words.append(word)
             if word in CONJUNCTIONS:
                 negation = last_negation
-            elif not word:
+            elif not word or last_negation:  # "And with" ends a list of what is absent.
                 negation = ""
             is_detail = is_detail or (bool(nouns) and (not word or word in PREPOSITIONS or word == "fur"))
         elif word in NEGATIONS or word == "no":
             words.append(word)
             negation = word
+            last_negation = ""
             is_detail = bool(nouns)
         else:
             content.append(word)

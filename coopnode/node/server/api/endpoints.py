@@ -157,6 +157,7 @@ EXPORT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "/api/v1/export/listings.ndjson",
     "Export all listings, one per line, in an order that is stable under concurrent changes.",
     query_type=catalog_schemas.ListingExportRequest,
+    description="Each line is a `ListingSchema`. To keep a copy current, open `/api/v1/changes` before you export.",
     media_type=NDJSON,
 )
 CHANGES: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
@@ -164,6 +165,11 @@ CHANGES: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "/api/v1/changes",
     "Stream changes as the server-sent events `listing`, `catalog`, `poll`, `block` and `missed`.",
     query_type=catalog_schemas.ChangeStreamRequest,
+    description=(
+        "An event's data is JSON that only names what has changed, such as "
+        '`{"kind": "listing", "member": "<ID>", "sku": "RYE-1KG"}`. Fetch that listing; 404 means that it was removed. '
+        "After `catalog`, export that member's listings again, and after `missed`, all listings."
+    ),
     media_type=EVENT_STREAM,
     requires_coop=False,
 )

@@ -104,12 +104,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Stream catalog and governance changes as server-sent events."""
         require_acceptable(request, endpoints.EVENT_STREAM)
         last_event_id = request.headers.get("Last-Event-ID") or parse_query(request, ChangeStreamRequest).after
-        seq = _parse_event_id(node, last_event_id)
         response = web.StreamResponse(
             headers={hdrs.CONTENT_TYPE: endpoints.EVENT_STREAM, hdrs.CACHE_CONTROL: "no-store"}
         )
         with event_streams.hold(get_client_key(request), EVENT_STREAM_QUOTA, _BUSY):
-            shown = await node.read(load_visibility, node.context)  # before the client can see that it is subscribed
+            # Before the client can see that it is subscribed.
+            node.recent_changes.record_visibility(await node.read(load_visibility, node.context))
+            seq = _parse_event_id(node, last_event_id)
             await response.prepare(request)
             if request.method == hdrs.METH_HEAD:
                 return response
@@ -117,12 +118,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 await response.write(f"id: {_format_event_id(node, seq)}\nretry: {RETRY_AFTER_S * 1000}\n\n".encode())
                 while not node.recent_changes.is_closed:
                     changes = node.recent_changes.get_changes_after(seq)
-                    previous = shown
                     shown, hidden = await node.read(_find_hidden_changes, node, changes or ())
-                    for member_id in sorted({target.member_id for target in shown.targets ^ previous.targets}):
-                        await response.write(
-                            _encode_event({"kind": CatalogChangeKind.CATALOG, "member": member_id.hex()})
-                        )
+                    node.recent_changes.record_visibility(shown)
                     if changes is None:
                         seq = node.recent_changes.last_number
                         await response.write(_encode_event({"kind": "missed"}, _format_event_id(node, seq)))
@@ -188,7 +185,8 @@ async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
     A block yields one event for each poll that it opens, then one for itself. Only that last event has an ID.
     """
     if event.kind is not CatalogChangeKind.BLOCK:
-        payload: Json = {"kind": event.kind.value, "member": event.member_id.hex()}
+        kind = CatalogChangeKind.LISTING if event.sku else CatalogChangeKind.CATALOG
+        payload: Json = {"kind": kind.value, "member": event.member_id.hex()}
         return _encode_event(
             payload | {"sku": event.sku} if event.sku else payload, _format_event_id(node, event.number)
         )

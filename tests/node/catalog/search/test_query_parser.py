@@ -20,6 +20,8 @@ pytestmark = pytest.mark.quick
         ("the", "the", ""),
         ("chocolate without nuts or raisins 100 g", "chocolate 100g", "nuts raisins"),
         ("Schokolade ohne Nüsse", "schokolade", "nusse"),
+        ("granola without sugar and with nuts", "granola nuts", "sugar"),
+        ("granola without sugar and without the nuts", "granola", "sugar nuts"),
         ("chocolat sans sucre", "chocolat", "sucre"),
         ("t-shirt -red - blue", "t shirt blue", "red"),
         ("nut-free chocolate", "nut chocolate", "nut"),

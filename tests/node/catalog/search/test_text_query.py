@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -111,6 +112,22 @@ def test_stop_words_neither_match_nor_score(shop: SearchHarness) -> None:
 def test_exclusion_covers_narrower_products_and_loose_matches(shop: SearchHarness) -> None:
     for text in ("chocolate without nuts", "swiss chocolate -nuts", "nut-free chocolate"):
         assert {"Chocolate with nuts", "Hazelnut chocolate"}.isdisjoint(search_titles(shop, text)), text
+
+
+@pytest.mark.parametrize(
+    ("language", "title", "free_from_nuts"),
+    [
+        ("en", "Granola without sugar and with nuts", "nut-free granola"),
+        ("de", "Granola ohne Zucker und mit Nüssen", "Granola ohne Nüssen"),
+        ("fr", "Granola sans sucre et aux noix", "granola sans noix"),
+    ],
+)
+def test_ingredient_after_a_negation_is_present(tmp_path: Path, language: str, title: str, free_from_nuts: str) -> None:
+    harness = SearchHarness(tmp_path)
+    with closing(harness.index):
+        harness.add_listings("anna", {"granola": {"title": title, "language": language}})
+        assert search_titles(harness, free_from_nuts) == []
+        assert search_titles(harness, title) == [title]
 
 
 def test_only_relevance_order_adds_loose_matches(shop: SearchHarness) -> None:

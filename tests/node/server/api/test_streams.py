@@ -14,6 +14,7 @@ import msgspec
 import pytest
 
 from coopnode.node.catalog.schemas import ChangeEventSchema, ListingSchema
+from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.inventory.rpc_schemas import RemoveListing, SetStock
 from tests.support.rpc import rpc
@@ -125,6 +126,28 @@ async def test_changes_are_streamed_and_replayed_on_reconnect(node: RunningNode)
         for _ in range(5):
             await node.node.run_action(lambda tx: node.node.context.process_pending(tx))
     assert poll
+
+
+async def get_event_id(node: RunningNode) -> str:
+    """Subscribe, and return the ID at which to resume."""
+    async with node.client.get(node.url + CHANGES) as response:
+        return (await response.content.readline()).decode().removeprefix("id: ").strip()
+
+
+async def test_departure_is_a_change_to_the_members_catalog(tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    anna, bert = coop.create("Anna", "Bert")
+    bert.publish_records([listing_record("nail", "Nail")])
+    coop.sync()
+    async with running_node(anna) as node:
+        last = await get_event_id(node)
+        bert.run_operation(rpc(LeaveCoop))
+        while await export_rows(node):
+            coop.advance_time(1)
+        async with asyncio.timeout(10), subscribe(node, last) as changes:
+            change = await anext(change async for _, change in changes if change.kind != "block")
+    assert change == ChangeEventSchema(kind="catalog", member=bert.context.member_id.hex())
+    coop.close()
 
 
 async def test_stale_event_id_gets_a_missed_event(node: RunningNode) -> None:
