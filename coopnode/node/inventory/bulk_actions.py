@@ -97,7 +97,7 @@ def _prepare_action(
 
 def _parse_percent_change(text: str) -> Decimal:
     """Return the factor for a change such as "+5" or "-12.5 %"."""
-    percent = money.parse_number(text.lstrip("+-\u2212").rstrip("% "))
+    percent = money.parse_number(text.removeprefix("\u2212").removeprefix("-").rstrip("% "))
     if text.startswith(("-", "\u2212")):
         percent = -percent
     if not -100 < percent <= MAX_INCREASE_PERCENT:

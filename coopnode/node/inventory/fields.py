@@ -7,14 +7,14 @@ products indistinguishable; descriptions, tags and images beyond the listing lim
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import date, datetime, time
-from typing import cast
+from typing import Any, cast
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.measures import WEIGHT
-from coopnode.common.money import parse_number, parse_tax_rate
+from coopnode.common.money import format_amount, parse_number, parse_price, parse_tax_rate
 from coopnode.node.inventory.cell_escaping import split_list
 from coopnode.node.inventory.html_to_text import strip_title_markup, truncate_utf8
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -248,6 +248,37 @@ def parse_document_unit(code: str) -> str:
 def format_unit_code(code: str) -> str:
     """Format a unit code so that `parse_unit_code` reads it back; a bare "ST" would mean German "Stück"."""
     return code if parse_unit_code(code) == code else code + _UNIT_CODE_SUFFIX
+
+
+def parse_price_tiers(text: str, parse_minor: Callable[[str], int]) -> list[list[int]]:
+    """Parse "10: 3.90, 50: 3.50" (3.90 each from a quantity of 10) into [quantity, minor units] by quantity."""
+    tiers = []
+    # A comma separates only before a quantity, since it can also be a decimal separator.
+    for tier in filter(str.strip, re.split(r"[;|\n]|,(?=\s|$|\d+\s*:)", text)):
+        quantity, colon, price = tier.partition(":")
+        if not colon:
+            raise ParseError("'{tier}' has no minimum quantity: use the form 10: 3.90", tier=tier.strip()[:40])
+        tiers.append([parse_integer(quantity), parse_minor(price)])
+    return sorted(tiers)
+
+
+def set_price_tiers(listing: dict[str, Any], text: str) -> None:
+    """Replace a listing's tiers with those that a seller has typed, or remove them. Raises ParseError."""
+    if "price_minor" not in listing:
+        raise ParseError("has price tiers but no price: add the price of a single unit")
+    tiers = parse_price_tiers(text, lambda price: parse_price(price, listing["currency"]))
+    saved = listing.pop("price_tiers", [])
+    # Imported tiers that nobody has edited must not block other changes.
+    if tiers != saved and any(tier_minor > listing["price_minor"] for _, tier_minor in tiers):
+        raise ParseError("a price tier must not be above the price of a single unit")
+    if tiers:
+        listing["price_tiers"] = tiers
+
+
+def format_price_tiers(listing: Mapping[str, Any]) -> str:
+    """Return a listing's tiers as `parse_price_tiers` reads them."""
+    tiers = listing.get("price_tiers", ())
+    return ", ".join(f"{quantity}: {format_amount(minor, listing['currency'])}" for quantity, minor in tiers)
 
 
 def parse_integer(text: str, *, decimal: str | None = None) -> int:

@@ -27,8 +27,8 @@ def sum_committed_stock(tx: Transaction, skus: Sequence[str], at_ms: int | None 
 
 
 @Hook
-def order_changed_stock(tx: Transaction, key: bytes, before_milli: int) -> None:
-    """React to a sale or a return that changes the quantity in the stock record with this *key*."""
+def stock_changed_here(tx: Transaction, key: bytes, before_milli: int) -> None:
+    """React to a change of the quantity in the stock record with this *key* that is not an import."""
 
 
 @Hook

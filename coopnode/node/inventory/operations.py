@@ -60,6 +60,7 @@ def add_listing(tx: Transaction, context: NodeContext, request: schemas.AddListi
             fields=", ".join(sorted(dropped)),
         )
     _check_kept_tiers(tx, context, key, listing)
+    product_states.drop_outdated_prices(tx, context, key, listing)
     rows: list[tuple[str, bytes, Json]] = [(LISTING, key, _end_repriced_sale(tx, context, key, listing))]
     if request.quantity_milli is not None:
         queue_changes(tx, context, schemas.ChangeStock([schemas.StockChange(request.sku, request.quantity_milli)]))
@@ -87,16 +88,10 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
             error.for_field(f"sku{index}")
             raise
         _check_kept_tiers(tx, context, key, variant.listing)
-        before = variant.sale and product_states.load_product(tx, context, key)
-        listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
-        queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
-        if variant.sale and (state := product_states.load_product(tx, context, key)):
-            value = own_records.encode_own_record(LISTING, key, listing)
-            state = replace(state, listing=value, periods=before.periods if before else ())
-            try:
-                product_states.queue_sale(tx, context, key, state, variant.sale)
-            except InvalidInputError as error:
-                raise error.for_field(f"{error.field}{index}") from None
+        try:
+            _queue_variant(tx, context, key, variant)
+        except InvalidInputError as error:
+            raise error.for_field(f"{error.field}{index}") if error.field else error from None
     changes = [
         schemas.StockChange(variant.sku, variant.quantity_milli, delta_milli=variant.delta_milli)
         for variant in request.variants
@@ -105,6 +100,17 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
     levels = queue_changes(tx, context, schemas.ChangeStock(changes, counted_at_ms=request.counted_at_ms))
     own_records.publish_records(tx, context, ())
     return schemas.ProductSaved(get_publication_status(tx, context), request.variants[0].sku, levels)
+
+
+def _queue_variant(tx: Transaction, context: NodeContext, key: bytes, variant: schemas.VariantInput) -> None:
+    product_states.drop_outdated_prices(tx, context, key, variant.listing, variant.sale)
+    before = variant.sale and product_states.load_product(tx, context, key)
+    listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
+    queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
+    if variant.sale and (state := product_states.load_product(tx, context, key)):
+        value = own_records.encode_own_record(LISTING, key, listing)
+        state = replace(state, listing=value, periods=before.periods if before else ())
+        product_states.queue_sale(tx, context, key, state, variant.sale)
 
 
 def _check_kept_tiers(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> None:

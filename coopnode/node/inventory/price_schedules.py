@@ -116,6 +116,21 @@ def get_basis(price: Mapping[str, Any]) -> tuple[object, ...]:
     return price["currency"], *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())
 
 
+def get_size(listing: Mapping[str, Any]) -> tuple[object, ...]:
+    """Return what one unit of a listing contains."""
+    return listing.get("unit"), listing.get("pack_milli", 1_000)
+
+
+def has_new_terms(before: Json, after: Json) -> bool:
+    """Return whether a listing's new price has another basis or size, so that its dated prices no longer fit.
+
+    If the amount stays, new terms only describe it more precisely.
+    """
+    if "price_minor" not in before or "price_minor" not in after or get_amount(before) == get_amount(after):
+        return False
+    return get_basis(before) != get_basis(after) or get_size(before) != get_size(after)
+
+
 def add_net_default(listing: Json, saved: bytes | None) -> Json:
     """Complete a listing that does not say whether it includes tax: a new one does not, a *saved* one is unchanged."""
     basis = {"tax_included": False} if saved is None else unpack(saved)

@@ -16,6 +16,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import format_period, parse_period_ms
 from coopnode.common.money import format_amount, parse_price_input
+from coopnode.common.schemas import Json
 from coopnode.node.inventory import price_schedules
 from coopnode.node.inventory.price_schedules import PricePeriod, PriceSchedule, get_basis, get_price, replace_price
 from coopnode.node.inventory.rpc_schemas import SalePrice
@@ -161,6 +162,24 @@ def describe_sale(context: NodeContext, periods: tuple[PricePeriod, ...]) -> Sal
         return None
     price = format_amount(period.price["price_minor"], period.price["currency"])
     return SalePrice(price, *format_period(period.from_ms, period.until_ms, context.config.zone))
+
+
+def drop_outdated_prices(
+    tx: Transaction, context: NodeContext, key: bytes, listing: Json, sale: SalePrice | None = None
+) -> None:
+    """Forget a product's dated prices if *listing* is about to replace the terms that they were stated for.
+
+    Raises InvalidInputError if *sale* repeats the old sale: 0.08 for one screw must not become 0.08 for a hundred.
+    """
+    state = load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
+    if state is None or not price_schedules.has_new_terms(unpack(state.listing), listing):
+        return
+    if sale and (saved := describe_sale(context, state.periods)) and sale.price == saved.price:
+        raise InvalidInputError(
+            "The sale price of {price} is for another quantity, currency or tax basis. Change or end the sale first.",
+            price=sale.price,
+        ).for_field("sale_price")
+    tx.imports.delete_schedules([key])
 
 
 def queue_sale(tx: Transaction, context: NodeContext, key: bytes, state: ProductState, sale: SalePrice) -> None:

@@ -11,7 +11,7 @@ from coopnode.common.authors import get_author
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.money import format_milli
 from coopnode.common.safe_text import sanitize_text
-from coopnode.node.inventory.hooks import sum_committed_stock
+from coopnode.node.inventory.hooks import stock_changed_here, sum_committed_stock
 from coopnode.node.inventory.rpc_schemas import ChangedStockLevel, ChangeStock, StockChange
 from coopnode.node.state import stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
@@ -57,6 +57,8 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
         if deltas and level.quantity_milli is None and request.stop_at_zero:
             continue  # A till's receipt also lists products that nobody counts.
         after_milli, deficit_milli = _compute_level(tx, level.quantity_milli, deficits[sku], change, request)
+        if level.quantity_milli is not None and cause.reason is not StockReason.IMPORT:
+            stock_changed_here.run(tx, records.make_stock_key(sku), level.quantity_milli)
         edit = replace(
             edit, after_milli=after_milli, available=change.available, is_shelf_count=change.sold_milli is not None
         )

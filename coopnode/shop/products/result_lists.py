@@ -19,7 +19,12 @@ from coopnode.common.schemas import Json
 from coopnode.common.units import get_unit_symbol
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
-from coopnode.node.catalog.unit_prices import get_compared_offer_price, get_measure_unit, get_quantity_step
+from coopnode.node.catalog.unit_prices import (
+    get_compared_offer_price,
+    get_default_quantity,
+    get_measure_unit,
+    is_priced_by_measure,
+)
 from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.products.placeholders import render_product_placeholder
 from coopnode.shop.site import filters
@@ -141,7 +146,7 @@ def _render_add_button(item: ProductCard, button_id: str, label: str, action: st
         return ""
     if _find_lower_price(item) is not None:
         return ""
-    value = escape(f"{item['member']}:{item.get('min_quantity', item.get('quantity_step', 1))}:{item['sku']}")
+    value = escape(f"{item['member']}:{get_default_quantity(item)}:{item['sku']}")
     # Browsers keep the fragment across the redirect, so the page comes back at this card.
     return (
         f'\n<button class="secondary" id="{button_id}" formaction="{action}#{button_id}" name="add" value="{value}" '
@@ -181,7 +186,7 @@ def _render_price(item: ProductCard) -> str:
     unit = get_measure_unit(item)
     if unit and "base_quantity" in price:
         text += f"&nbsp;{get_unit_symbol(unit)}"
-    elif unit and get_quantity_step(item) % 1:
+    elif is_priced_by_measure(item):
         text += f" / {get_unit_symbol(unit)}"
     if filters.is_plus_tax(item):
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'

@@ -120,6 +120,17 @@ async def test_product_is_created_edited_and_deleted(member: AdminSession) -> No
     assert not await list_stock(member)
 
 
+async def test_price_tiers_are_entered_shown_and_removed(member: AdminSession) -> None:
+    product = {"title": "Cement", "price0": "6.25", "price_tiers0": "50: 4,90, 10: 5,50"}
+    editor = await submit(member, await member.get(EDITOR), **product)
+    assert (await get_listing(member, "cement"))["price_tiers"] == [[10, 550], [50, 490]]
+    assert read_fields(editor)["price_tiers0"] == "10: 5.50, 50: 4.90"
+    for mistake in ("5.50", "10: cheap", "10: 7.00", "10: 5.50, 10: 5.00"):
+        assert list_invalid_fields(await submit(member, editor, price_tiers0=mistake)) == {"price_tiers0"}, mistake
+    await submit(member, editor, price_tiers0="")
+    assert "price_tiers" not in await get_listing(member, "cement")
+
+
 async def test_editing_the_title_changes_nothing_else(member: AdminSession) -> None:
     cases: list[dict[str, Any]] = [
         {"mpn": "H-1", "image_urls": ["https://shop.example/h.jpg"], "attributes": {"Ratio: a": "1:2"}},

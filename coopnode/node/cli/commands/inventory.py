@@ -52,6 +52,7 @@ set_stock.ignore_unknown_options = True  # -2 is a quantity
 _PRODUCT_OPTIONS = (
     click.option("--price", help="Price, such as 4.20."),
     click.option("--currency", type=CURRENCY, help="Currency of the price. Default: the configured currency."),
+    click.option("--tiers", help="Lower unit prices for larger quantities, such as '10: 3.90, 50: 3.50'."),
     click.option("--quantity", help="Stock quantity, such as 12 or 2.5."),
     click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code."),
     click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100."),
@@ -155,8 +156,12 @@ def edit_product(
     if unknown := set(clear) - saved.keys():
         raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
     listing = _build_listing(state, title or saved["title"], options, listing)
+    if "pack_milli" in listing and listing.get("unit") != saved.get("unit"):  # 500 g must not become 500 kg
+        raise click.UsageError("Another unit would change the size of the pack. Add --clear pack_milli.")
     change = rpc_schemas.StockChange(sku) if quantity is None else parse_stock_change(sku, quantity)
-    variant = rpc_schemas.VariantInput(sku, listing, change.quantity_milli, False, None, item.sale, change.delta_milli)
+    variant = rpc_schemas.VariantInput(
+        sku, listing, change.quantity_milli, sale=item.sale, delta_milli=change.delta_milli
+    )
     result = state.execute(rpc_schemas.SaveProduct([variant]))
     message = f"Saved {sku}."
     if quantity is not None:
@@ -282,6 +287,8 @@ def _build_listing(
         if options["price"] is not None:
             currency = options["currency"] or state.load_config().currency
             listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
+        if options["tiers"] is not None:
+            fields.set_price_tiers(listing, options["tiers"])
         listing |= detail_fields.parse_detail_fields(options, listing.get("currency", ""))
         if options["tax"] is not None:
             listing["tax_bp"] = fields.parse_tax_bp(options["tax"])

@@ -34,7 +34,7 @@ from coopnode.shop.site.admin.forms import FormErrors
 MAX_VARIANTS = 100
 """Limit on the variants that the editor generates."""
 MAX_IMAGES = 16
-_MERGED_FIELDS = ("price", "gtin", "sale_price", "first_day", "last_day")
+_MERGED_FIELDS = ("price", "price_tiers", "gtin", "sale_price", "first_day", "last_day")
 _VARIANT_FIELDS = ("sku", "quantity", "saved_sku", "saved_quantity", *_MERGED_FIELDS)
 
 
@@ -79,6 +79,7 @@ class VariantRow:
     saved_quantity: str = ""
     """The stock when the form was opened. Unless it is edited, sales in the meantime are not overwritten."""
     is_removed: bool = False
+    price_tiers: str = ""
 
     sale_price: str = ""
     first_day: str = ""
@@ -135,6 +136,7 @@ class ProductForm:
                 gtin=variant.listing.get("gtin", ""),
                 saved_sku=variant.sku,
                 saved_quantity=variant.quantity or "",
+                price_tiers=fields.format_price_tiers(variant.listing),
                 sale_price=sale.price,
                 first_day=sale.first_day,
                 last_day=sale.last_day,
@@ -339,6 +341,10 @@ class ProductForm:
             with errors.catch(f"price{index}"):
                 listing["price_minor"] = money.parse_price(row.price, currency) if row.price else None
                 listing["currency"] = currency if row.price else None
+            if row.price and f"price{index}" not in errors:
+                with errors.catch(f"price_tiers{index}"):
+                    fields.set_price_tiers(listing, row.price_tiers)
+                    _validate({name: listing.get(name) for name in ("price_minor", "currency", "price_tiers")})
         with errors.catch(f"gtin{index}"):
             listing["gtin"] = fields.parse_gtin(row.gtin) if row.gtin else None
         stock = StockChange(row.sku)
