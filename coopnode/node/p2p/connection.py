@@ -79,7 +79,7 @@ class PeerConnection:
         pace: Callable[[PeerConnection], Awaitable[None]],
         origin: ConnectionOrigin | None = None,
         on_authenticated: Callable[[PeerConnection], None] | None = None,
-        adapt: Callable[[bytes, WireMessage], WireMessage] | None = None,
+        adapt: Callable[[PeerConnection, WireMessage], WireMessage] | None = None,
     ) -> None:
         self.session = session
         self.url = url
@@ -140,7 +140,7 @@ class PeerConnection:
         self._next_message = next_message
         self._pace = pace
         self._adapt = adapt
-        """Takes the peer's ID and an outgoing message, and returns what to send."""
+        """Takes this connection and an outgoing message, and returns what to send."""
         self._wake = asyncio.Event()
         self._deadline_changed = asyncio.Event()
         self._deadline_ms = 0
@@ -198,7 +198,7 @@ class PeerConnection:
             self.wake()
 
     def _queue(self, message: WireMessage) -> None:
-        self.session.send(self._adapt(self.peer, message) if self._adapt and self.peer else message)
+        self.session.send(self._adapt(self, message) if self._adapt else message)
 
     @property
     def unsent_bytes(self) -> int:

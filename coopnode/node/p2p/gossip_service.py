@@ -22,7 +22,7 @@ from coopnode.node.p2p.connection import NoResponseError, PeerConnection, PeerEv
 from coopnode.node.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.node.p2p.host import IncomingItem, PeerHost, PushedDeltas
 from coopnode.node.p2p.ingest_queue import has_only_remote_heads
-from coopnode.node.p2p.outdated_peers import withhold_unverifiable
+from coopnode.node.p2p.outdated_peers import is_left_behind, withhold_unverifiable
 from coopnode.node.p2p.peer_bans import PeerBanList
 from coopnode.node.p2p.quota_throttle import QuotaThrottle
 from coopnode.node.p2p.reachability.dial_back import DialBackService
@@ -112,8 +112,10 @@ class GossipService:
         def get_recorded_id(member_id: bytes) -> bytes | None:
             return get_recorded_identity_id(self._context.require_state(), member_id)
 
-        def adapt(peer: bytes, message: messages.WireMessage) -> messages.WireMessage:
-            return withhold_unverifiable(self._context.require_coop(), self._context.member_id, peer, message)
+        def adapt(connection: PeerConnection, message: messages.WireMessage) -> messages.WireMessage:
+            if not is_left_behind(self._context.require_state(), connection):
+                return message
+            return withhold_unverifiable(self._context.require_coop(), self._context.member_id, message)
 
         local_peer = session.LocalPeer(
             coop.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
@@ -325,7 +327,8 @@ class GossipService:
             if not self._is_member(connection):
                 self._refuse(connection, status.slot)
                 return
-            if connection.url is not None and not connection.is_circuit:  # a circuit URL ends with its reservation
+            # A circuit URL ends with its reservation. Saving each visit would make an idle node extend its backup.
+            if connection.url is not None and not (connection.is_circuit or connection.is_visit):
                 self.verified_addresses.append((connection.url, connection.peer))
             # Before the peer can learn of our newer head, which would make it drop what a rollback has lost here.
             await merge_reported_branches(self._host, connection, status.your_heads)

@@ -8,18 +8,29 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from coopnode.node.p2p.connection import PeerConnection
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.protocol.catalog.head import decode_head
+from coopnode.protocol.governance.parameters import RULES_VERSION
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import decode_statement
 from coopnode.protocol.p2p import messages
 
 
-def withhold_unverifiable(
-    coop: LocalCoopView, own_id: bytes, peer: bytes, message: messages.WireMessage
-) -> messages.WireMessage:
-    """Return *message* without other members' items whose keys rest on a vote, if the peer is left behind."""
-    if coop.state.get_supported_version(peer) >= coop.state.rules_version:
-        return message
+def is_left_behind(state: CoopState, connection: PeerConnection) -> bool:
+    """Return whether the peer lacks the active rules."""
+    activation = state.policy_entries.get(RULES_VERSION)
+    if connection.peer is None or activation is None:
+        return False
+    if state.get_supported_version(connection.peer) < state.rules_version:
+        return True
+    # The recorded version may come from a thief, or from an upgrade that was undone, and cannot be lowered again.
+    # Unlike a node that is merely catching up, release 0.3 reports no neighbors.
+    return connection.chain_slot <= activation.slot and not connection.neighbors_hash
+
+
+def withhold_unverifiable(coop: LocalCoopView, own_id: bytes, message: messages.WireMessage) -> messages.WireMessage:
+    """Return *message* without other members' items whose keys rest on a vote."""
 
     def can_verify(author: bytes, epoch: int) -> bool:
         identity = coop.get_identity(author)

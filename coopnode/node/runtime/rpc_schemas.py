@@ -355,6 +355,12 @@ class CreateLoginLink(RpcRequest[LoginLink], tag="login"):
     """Whether the link is sent to someone else, who gets days instead of minutes to open it."""
 
 
+class CreateLoginLinkForHost(CreateLoginLink, tag="login.for_host"):
+    """Create a login link that a hosted seller's host asks for. Unlike with their own, the seller is told."""
+
+    sensitive_action = Message("Your host created a login link for this shop")
+
+
 class CopyShop(RpcRequest[BackupInfo], tag="backup.snapshot"):
     """Write an encrypted copy of the shop to a fixed path in the data directory, from which a file is then made."""
 

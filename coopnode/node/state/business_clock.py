@@ -18,6 +18,8 @@ MIN_JUMP_MS = 60_000
 """A change of the wall clock against the monotonic one that counts as the clock being set."""
 MAX_GAP_MS = 30 * DAY_MS
 """How far a plausible time is from the known one. A longer leap ahead needs confirming, so undoing it does no harm."""
+MAX_DOWNTIME_MS = 365 * DAY_MS
+"""How long members can claim that this node was off. A machine without a clock battery resumes where it stopped."""
 MIN_WITNESSES = 2
 _KNOWN_KEY = "known_time_ms"
 _OFFSET_KEY = "clock_offset_ms"
@@ -107,7 +109,10 @@ class BusinessClock:
             if is_majority and is_credible:
                 self._follow(own_ms, median_ms)
                 return
-            if is_behind and known_ms < median_ms <= known_ms + MAX_GAP_MS:  # One member can tell how long we were off.
+            # One member can tell that we were off for a while, and a majority that it was longer. The known time stays,
+            # so that their mistake ends with their word.
+            max_downtime_ms = MAX_DOWNTIME_MS if is_majority else MAX_GAP_MS
+            if (is_majority or is_behind) and known_ms < median_ms <= known_ms + max_downtime_ms:
                 self._correction = _Correction(own_ms, median_ms - own_ms)
                 return
         if not is_behind and (supporters or offset_ms is None):

@@ -47,6 +47,12 @@ def test_intact_node_is_left_alone(mill: NodeCli) -> None:
     assert mill.list_skus() == ["flour"]
 
 
+def test_options_for_a_restored_shop_do_not_suggest_a_new_one(tmp_path: Path) -> None:
+    result = NodeCli(tmp_path).invoke("recover", "--yes", "--keep", "all", "--from", "https://mill.example")
+    assert result.exit_code
+    assert "Restore the shop first" in result.stderr
+
+
 def test_full_disk_is_named(mill: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 0)
     assert diagnose(mill) == ["full_disk"]

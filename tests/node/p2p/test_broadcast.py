@@ -107,6 +107,8 @@ async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> N
     assert anna.get_frontier() != bert.get_frontier()
     dialer = anna.node._dialer
     assert dialer is not None
+    await wait_until(lambda: not anna.node.gossiper.verified_addresses, "for the earlier handshakes to be saved")
+    visit_ms = anna.context.env.now_ms()
     await wait_until(lambda: dialer.visit(bert.context.member_id), "for a dialable address")
     await wait_until(lambda: get_connection(anna, bert) is not None, "for the visit")
     visit = get_connection(anna, bert)
@@ -115,6 +117,9 @@ async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> N
     assert visit not in anna.node.gossiper.broadcaster
     assert anna.node.gossiper.get_neighbors() == {}
     await wait_until(lambda: not visit.is_open, "for the visitor to leave")
+    addresses = anna.context.database.read(lambda tx: tx.peers.list_addresses())
+    assert not anna.node.gossiper.verified_addresses
+    assert [address for address in addresses if address.last_seen_ms > visit_ms] == [], "a visit saves no address"
     assert not anna.get_rejections()
     assert not bert.get_rejections()
 

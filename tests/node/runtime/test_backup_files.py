@@ -64,8 +64,11 @@ def create_any_backup(net: InMemoryCoop, kind: str) -> tuple[Path, str | None]:
 
 
 every_kind = pytest.mark.parametrize("kind", ["new", "old", "old, encrypted"])
+restores_to_sqlite = pytest.mark.on_file
+"""A restore with the sheet always builds an SQLite file, whatever engine the shop had."""
 
 
+@restores_to_sqlite
 @every_kind
 def test_restored_file_catches_up_from_peers(pair: InMemoryCoop, kind: str) -> None:
     file, passphrase = create_any_backup(pair, kind)
@@ -167,6 +170,7 @@ def renames(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     remaining.clear()
 
 
+@restores_to_sqlite
 def test_interrupted_restore_leaves_old_or_new_node(pair: InMemoryCoop, renames: list[int]) -> None:
     file = create_backup(pair)
     pair.publish_listings("anna", {"1": "Old bread"})
@@ -188,6 +192,7 @@ def test_interrupted_restore_leaves_old_or_new_node(pair: InMemoryCoop, renames:
     assert number > 5, "the restore should have been interrupted at many points"
 
 
+@restores_to_sqlite
 def test_failed_restore_keeps_old_node(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     file = create_backup(pair)
     pair.publish_listings("anna", {"1": "Later"})
@@ -203,6 +208,7 @@ def test_failed_restore_keeps_old_node(pair: InMemoryCoop, monkeypatch: pytest.M
     assert pair.start("anna").get_titles() == {"1": "Later"}
 
 
+@restores_to_sqlite
 def test_confirmed_import_layouts_are_restored(pair: InMemoryCoop) -> None:
     (layouts := pair.get_data_dir("anna").layouts).write_text("confirmed")
     file = create_backup(pair)
@@ -212,6 +218,7 @@ def test_confirmed_import_layouts_are_restored(pair: InMemoryCoop) -> None:
     assert layouts.read_text() == "confirmed"
 
 
+@restores_to_sqlite
 def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
     """Peers return the newer listings, but only this node has their images."""
     file = create_backup(pair)
@@ -263,6 +270,7 @@ def test_backup_file_and_directory_are_synced(pair: InMemoryCoop, synced: list[P
     assert synced[-2:] == [file.with_name(file.name + ".part"), pair.path]
 
 
+@restores_to_sqlite
 def test_replaced_node_is_synced_after_being_moved_aside(pair: InMemoryCoop, synced: list[Path]) -> None:
     file = create_backup(pair)
     pair.stop("anna")
@@ -357,6 +365,7 @@ def test_check_refuses_an_old_file_with_an_unknown_schema(pair: InMemoryCoop) ->
         files.verify_file(create_old_backup(pair), None)
 
 
+@restores_to_sqlite
 def test_backup_with_a_planted_constraint_is_refused(pair: InMemoryCoop) -> None:
     sql = "CREATE UNIQUE INDEX planted ON meta (name, value)"
     pair["anna"].context.database.write(lambda tx: tx.connection.execute(sql))

@@ -87,6 +87,7 @@ def get_last_backup_change(tx: Transaction) -> int:
     return ChangeLog(tx.connection).get_last_seq()
 
 
+@pytest.mark.on_file  # It reads the backup's change log.
 async def test_node_sleeps_until_a_change_concerns_it(coop: IdleCoop) -> None:
     database = coop.anna.context.database
     version = database.version

@@ -42,6 +42,9 @@ def meet(net: InMemoryCoop, clock: BusinessClock, *peer_days: int) -> float:
         (0, [2], 0),
         (0, [2, 3], 0),
         (0, [0, 2, 2], 0),
+        (0, [32, 32], 32),
+        (0, [180, 180], 180),
+        (0, [32], 0),
         (0, [400, 400], 0),
         (0, [-400, -400], 0),
     ],
@@ -58,6 +61,13 @@ def test_unconfirmed_leap_is_forgotten_and_confirmed_clock_is_not_overruled(net:
     meet(net, start(net, 400))
     clock = start(net, 0)
     assert meet(net, clock) == meet(net, clock, 0, 0) == meet(net, clock, 2, 2) == 0
+
+
+def test_members_who_claim_a_long_absence_leave_nothing_behind(net: InMemoryCoop) -> None:
+    net.create_coop("anna")
+    clock = start(net, 0)
+    assert meet(net, clock, 180, 180) == 180
+    assert meet(net, start(net, 0)) == meet(net, clock, 0, 0) == 0
 
 
 async def test_running_node_follows_two_members_until_its_clock_is_corrected(tmp_path: Path) -> None:

@@ -120,6 +120,8 @@ def recover(
     if member is not None or has_lost_sheet:
         _recover_membership(state, options)
         return
+    if (dismiss or keep or remove) and not state.data_dir.exists():
+        raise InvalidInputError("Restore the shop first, without --dismiss, --keep and --remove.")
     if dismiss:
         state.execute(DismissOtherCopy())
     if keep or remove:

@@ -111,6 +111,8 @@ def _start_in_background(data_dir: DataDirectory, arguments: list[str]) -> str:
         environment[PASSPHRASE_ENV_VAR] = passphrase
     # -P: never import code from the working directory.
     command = [sys.executable, "-P", "-m", "coopnode", "--home", str(data_dir.path), "run", *arguments]
+    with suppress(FileNotFoundError):  # It may say why the node stopped.
+        data_dir.log.replace(data_dir.log.with_suffix(".log.1"))
     with data_dir.log.open("wb") as log:
         process = subprocess.Popen(  # noqa: S603 - (this program)
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment, start_new_session=True

@@ -80,7 +80,7 @@ async def wait_for_sync(live_node: LiveNode) -> Any:
 async def test_manual_sync_recovers_missed_items(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
-        await wait_until(lambda: len(bert.get_roots()) == 2, "for profiles")
+        await wait_until(lambda: len(anna.get_roots()) == len(bert.get_roots()) == 2, "for profiles")
         bert.node.gossiper._on_message = _drop_broadcasts(bert)  # type: ignore[method-assign]
         for number in range(3):
             await anna.add_listing(f"sku {number}", "new")
