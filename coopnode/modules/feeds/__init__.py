@@ -25,7 +25,7 @@ MODULE = Module(
             "list_obligations",
             "list_tasks",
             "list_warnings",
-            "order_changed_stock",
+            "stock_changed_here",
         ],
         "destinations": ["list_destinations"],
     },

@@ -55,9 +55,9 @@ def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, b
     stock |= msgspec.msgpack.decode(source, type=SalesDeduction).settle(tx, stock.items())
 
 
-@inventory_hooks.order_changed_stock.implement
-def order_changed_stock(tx: Transaction, key: bytes, before_milli: int) -> None:
-    """Remember the quantity from a file before the first sale changes it."""
+@inventory_hooks.stock_changed_here.implement
+def stock_changed_here(tx: Transaction, key: bytes, before_milli: int) -> None:
+    """Remember the quantity from a file before the first sale, receipt or count changes it."""
     feed = tx.table(FeedTable).get_stock_owner(key)
     if feed is not None and parse_feed_config(feed.settings).get_sales_policy() is not SalesPolicy.INCLUDED:
         tx.table(FeedTable).add_baseline(feed.name, key, before_milli)

@@ -45,7 +45,7 @@ class SalesPolicy(StrEnum):
     """Whether the quantities in a file allow for the sales made here."""
 
     AUTO = "auto"
-    """They may. The stock rises only by as much as the file's quantity does, and never exceeds it."""
+    """They may. When the file's quantity changes, the stock rises only by as much, and at most to that quantity."""
     SUBTRACT = "subtract"
     """They never do. The stock rises and falls with the file's quantity."""
     INCLUDED = "included"

@@ -102,11 +102,17 @@ def import_inventory(
 def undo_import(state: CliContext, *, dry_run: bool) -> None:
     """Undo the last import that changed anything.
 
-    What was sold since stays deducted from the stock, and what you have edited since is kept.
+    What was sold since stays deducted from the stock, and what you have edited since is kept. New products are deleted,
+    or only withdrawn if they or their stock have changed.
     """
     state.data_dir.check_exists()
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
-        status = client.execute(GetLastImport()) if dry_run else runner.undo_import(client.execute)
+        status = client.execute(GetLastImport())
+        if not dry_run:
+            if status.can_undo and status.last and status.last.new and is_interactive():
+                products = output.pluralize(status.last.new, "new product")
+                click.confirm(f"Take the {products} of {status.last.file_name} off sale?", abort=True, err=True)
+            status = runner.undo_import(client.execute)
     output.exit_if_json(status)
     if (last := status.last) is None or (dry_run and not status.can_undo):
         output.print_line("There is no import to undo.")
@@ -353,3 +359,6 @@ def export_inventory(state: CliContext, file: Path, format_name: str) -> None:
     result = state.execute(ExportInventory(str(file.absolute()), format_name))
     output.exit_if_json(result)
     output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")
+    if skus := result.omitted_skus:
+        count = output.pluralize(len(skus), "product")
+        output.print_line(f"Left out {count}, such as {skus[0]}: this format has no prices per 100 or 1,000.")

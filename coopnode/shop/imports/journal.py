@@ -33,7 +33,7 @@ from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.table import delete_without_erasing
 from coopnode.node.storage.tables.imports import GARBAGE_KEY
-from coopnode.node.storage.tables.inventory import to_levels
+from coopnode.node.storage.tables.inventory import IndexEntry, to_levels
 from coopnode.node.storage.tables.pending_edits import EditBlock
 from coopnode.node.storage.trie.staged_edits import stage_next_edits
 from coopnode.protocol.catalog import records
@@ -237,6 +237,7 @@ def _reconcile_products(
     is_undo = undo_since_ms is not None
     kept_count = 0
     states = load_products(tx, context, block.keys, now_ms, is_sorted=True)
+    in_use = _find_moved_stock(tx, block) if is_undo else set()
     products = list[ProductChange]()
     for position, (key, previous) in enumerate(zip(block.keys, block.previous, strict=True)):
         current = states.get(key)
@@ -246,6 +247,9 @@ def _reconcile_products(
         base, target = (after, before) if is_undo else (before, after)
         if is_undo and before == after:
             current = target = None
+        elif current and target is None and key in in_use:
+            target = _withdraw(current)
+            kept_count += 1
         elif current != base:
             merged = _merge_product(key, _drop_ended(base, now_ms), _drop_ended(target, now_ms), current)
             kept_count += merged != _drop_ended(target, now_ms)
@@ -260,6 +264,17 @@ def _reconcile_products(
         edits, {key: before if is_undo else after for key, (before, after) in block.levels.items()}
     )
     return kept_count
+
+
+def _find_moved_stock(tx: Transaction, block: ChangeBlock) -> set[bytes]:
+    """Return the keys of an applied block's products whose stock is no longer what the import left."""
+    entries = tx.inventory.find_entries(block.keys)
+    imported = {key: after for key, (_before, after) in block.levels.items()}
+    return {key for key, entry in entries.items() if entry.level != imported.get(key, IndexEntry().level)}
+
+
+def _withdraw(state: ProductState) -> ProductState:
+    return ProductState(state.listing, state.periods, state.visibility or Visibility.WITHDRAWN)
 
 
 def _reconcile_stock(
@@ -330,7 +345,7 @@ def _merge_product(
     if base is None or current is None:
         return current
     if target is None:  # deleting it would lose the seller's edits
-        return ProductState(current.listing, current.periods, current.visibility or Visibility.WITHDRAWN)
+        return _withdraw(current)
     old = unpack(base.listing)
     new = unpack(target.listing)
     listing = unpack(current.listing)

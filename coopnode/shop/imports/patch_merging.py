@@ -18,6 +18,7 @@ from coopnode.node.inventory.price_schedules import (
     get_amount,
     get_basis,
     get_price,
+    get_size,
     replace_price,
     select_price,
 )
@@ -149,7 +150,7 @@ def _is_repriced(before: Json, after: Json) -> bool:
 
 def _keep_valid_periods(periods: tuple[PricePeriod, ...], before: Json, after: Json) -> tuple[PricePeriod, ...]:
     """Return the dated prices that still mean the same under a new regular price."""
-    if (before.get("unit"), before.get("pack_milli", 1_000)) != (after.get("unit"), after.get("pack_milli", 1_000)):
+    if get_size(before) != get_size(after):
         return ()
     # A sale applies only while it is lower, so it must remain comparable.
     is_comparable = get_basis(before) == get_basis(after)

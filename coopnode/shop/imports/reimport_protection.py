@@ -61,7 +61,7 @@ def _round_trip(
     from coopnode.shop.imports.exporters.registry import FORMATS
     from coopnode.shop.imports.reader import open_import_file
 
-    listings = InventorySnapshot(tx, context)
+    listings = InventorySnapshot(tx, context, adds_default_tax=not FORMATS[export_format].is_lossless)
     if not len(listings):
         return
     with tempfile.TemporaryDirectory(prefix="coopnode-") as directory:

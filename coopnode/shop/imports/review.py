@@ -55,6 +55,9 @@ _OPEN_SIZES = {
     "content": Message("new products show no unit price unless you give their pack size, even with a size in the name"),
     "loose": Message("new products priced per 100 g are packs; choose loose goods on the import page"),
 }
+_CLASS_WITHOUT_RATE = Message(
+    "your default tax rate does not apply to products with a tax class, so enter their rate or that of the class"
+)
 _DATE_OR_TIME = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}|\d\d?(:\d\d)+")
 
 
@@ -174,6 +177,8 @@ class FileReading:
                     self._check_unit(row)
                 if "attributes" in row.listing:
                     self._check_barcode(row)
+                if "tax_class" in row.listing and row.listing.keys().isdisjoint(("tax_bp", "tax_category")):
+                    self._context.report_remark(_CLASS_WITHOUT_RATE, row.row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
                     for name in PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]

@@ -10,9 +10,15 @@ from typing import TypeVar
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import currency_exponent, find_currencies, parse_number, parse_price, to_decimal
+from coopnode.common.money import (
+    currency_exponent,
+    find_currencies,
+    format_money,
+    parse_number,
+    parse_price,
+    to_decimal,
+)
 from coopnode.node.inventory import fields
-from coopnode.node.inventory.cell_escaping import split_list
 from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports.column_names import PriceColumn
@@ -23,6 +29,7 @@ from coopnode.shop.imports.table_sources import TableRow
 
 _SALE_FIELDS = ("sale_price", "discount_percent", "discount_amount")
 _PLAIN_DECIMAL = re.compile(r"\d+[.,]\d+")
+_PADDED_OR_THOUSANDS = re.compile(r"[^\d.,]*[1-9]\d{0,2}(?P<separator>[.,])\d\d0[^\d.,]*")
 _MAX_ROUNDING_SHARE = Decimal("0.01")
 _MAX_CACHE_ENTRIES = 20_000
 _Value = TypeVar("_Value")
@@ -51,9 +58,8 @@ class RowPriceParser:
         self._currency = column.currency or context.currency
         self._context = context
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
-        self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(
-            self._round_minor if may_round else partial(parse_price, decimal=decimal)
-        )
+        self._may_round = may_round
+        self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(self._read_minor)
         self._parse_regular_minor: Callable[[str, str], int] = self._parse_minor
         if column.is_in_minor_units:
             self._parse_regular_minor = lambda text, _: fields.parse_integer(text, decimal=decimal)
@@ -79,6 +85,8 @@ class RowPriceParser:
 
     def _add_prices(self, row: TableRow, listing: ListingRecord) -> tuple[DatedPrice, ...] | None:
         currency = self._parse_currency(row)
+        if row.get("price_tiers") and not row.get("price"):
+            raise ParseError("has price tiers but no price: add the price of a single unit")
         for name, field in self._terms:
             if (
                 row.get(name)
@@ -157,22 +165,25 @@ class RowPriceParser:
             listing["price_tiers"] = self._parse_cell(row, "price_tiers", self._parse_tiers, currency)
 
     def _parse_tiers(self, cell: str, currency: str) -> list[list[int]]:
-        """Parse price tiers such as "10: 3.90, 50: 3.50" (3.90 each from a quantity of 10)."""
-        tiers = []
-        for tier in split_list(cell, ",;|\n"):
-            quantity, colon, price = tier.partition(":")
-            if not colon:
-                raise ParseError("'{tier}' has no minimum quantity: use the form 10: 3.90", tier=tier.strip()[:40])
-            tiers.append([fields.parse_integer(quantity), self._parse_minor(price, currency)])
-        return tiers
+        return fields.parse_price_tiers(cell, lambda price: self._parse_minor(price, currency))
 
-    def _round_minor(self, text: str, currency: str) -> int:
-        if self._decimal and _PLAIN_DECIMAL.fullmatch(text):
+    def _read_minor(self, text: str, currency: str) -> int:
+        if self._may_round and self._decimal and _PLAIN_DECIMAL.fullmatch(text):
             exact = parse_number(text, decimal=self._decimal).scaleb(currency_exponent(currency))
             if 0 < abs((rounded := exact.to_integral_value(ROUND_HALF_UP)) - exact) <= exact * _MAX_ROUNDING_SHARE:
                 self._context.report_doubt("rounding", Message("Prices such as {price} are rounded.", price=text))
                 return int(rounded)
-        return parse_price(text, currency, decimal=self._decimal)
+        price_minor = parse_price(text, currency, decimal=self._decimal)
+        # The separator may come from another column, or from a spreadsheet's numbers while this cell is text.
+        match = None if self._is_export else _PADDED_OR_THOUSANDS.fullmatch(text)
+        if match and match["separator"] in (self._decimal or "") and currency_exponent(currency) == 2:
+            doubt = Message(
+                "The price {text} is read as {amount}, not as thousands.",
+                text=text,
+                amount=format_money(price_minor, currency),
+            )
+            self._context.report_doubt("thousands", doubt)
+        return price_minor
 
     def _find_currency(self, price: str) -> str:
         """Return the currency that a price is shown in, unless its column names one."""

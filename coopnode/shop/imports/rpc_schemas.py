@@ -131,6 +131,8 @@ class ExportedFile(Struct):
     file: str
     format: str
     listing_count: int
+    omitted_skus: list[str] = []
+    """The products whose price the format cannot state."""
 
 
 class BeginImport(RpcRequest[ImportStarted], tag="import.begin"):

@@ -9,11 +9,12 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.feeds.run_log import FeedRunStatus
-from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.node.inventory.rpc_schemas import ChangeStock, SetStock, StockChange
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from tests.modules.feeds.harness import FeedHarness
 from tests.support.order_environment import OrderEnvironment, create_environment
@@ -214,3 +215,25 @@ async def test_delivery_in_a_file_covers_back_orders_first(shop: FileShop) -> No
 async def test_unknown_policy_is_refused(shop: FileShop) -> None:
     with pytest.raises(InvalidInputError, match="auto, subtract, included"):
         await shop.sync(10, replace=True, sales_policy="often")
+
+
+@pytest.mark.parametrize(
+    ("change", "stock"),
+    [
+        (StockChange("plums", delta_milli=30_000, reason="receipt"), "39"),
+        (StockChange("plums", delta_milli=-2_000, reason="waste"), "7"),
+        (StockChange("plums", quantity_milli=12_000), "12"),
+    ],
+)
+@pytest.mark.parametrize("is_sold_first", [False, True])
+async def test_unchanged_row_keeps_what_staff_entered(
+    shop: FileShop, change: StockChange, stock: str, is_sold_first: bool
+) -> None:
+    if is_sold_first:
+        await shop.sell(1)
+    shop.env.post.execute("anna", rpc(ChangeStock), changes=[msgspec.to_builtins(change)])
+    await shop.feeds.tick()
+    expected = stock if is_sold_first or change.delta_milli is None else str(int(stock) + 1)
+    assert await shop.sync(10, pears=4) == expected
+    assert await shop.sync(10, price="3.10") == expected
+    assert await shop.sync(3) == "3"

@@ -40,6 +40,22 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
     assert member.run_json("status")["published_version"] == before
 
 
+def test_another_unit_does_not_resize_an_imported_pack(member: NodeCli) -> None:
+    member.run_json("stock", "import", member.write_file("sku,title,price,unit,pack\nA,Rye,4,g,500\n"))
+    assert "--clear pack_milli" in member.invoke("stock", "edit", "A", "--unit", "kg").stderr
+    member.run_json("stock", "edit", "A", "--unit", "kg", "--clear", "pack_milli")
+
+
+def test_price_tiers_need_a_price_in_a_file_but_not_in_an_edit(member: NodeCli) -> None:
+    member.run_json("stock", "add", "A", "Cement", "--price", "6.25")
+    refusal = member.invoke("stock", "import", member.write_file("sku,price_tiers\nA,10:5.50\n"))
+    assert (refusal.exit_code, "has price tiers but no price" in refusal.stderr) == (1, True)
+    assert "must not be above" in member.invoke("stock", "edit", "A", "--tiers", "10: 7.00").stderr
+    for text, tiers in (("10:5.50,50:4.90", [[10, 550], [50, 490]]), ("", None)):
+        member.run_json("stock", "edit", "A", "--tiers", text)
+        assert member.run_json("stock", "show", "A")["listing"].get("price_tiers") == tiers
+
+
 def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     def deny_access(path: Path, *args: Any, **kwargs: Any) -> Any:
         if path == Path(file):

@@ -48,6 +48,9 @@ pytestmark = pytest.mark.quick
         ("Fr. 500", "CHF", 50000),
         ("kr 1 234,50", "SEK", 123450),
         ("4,-", "EUR", 400),
+        ("12,- €", "EUR", 1200),
+        ("1.200,– EUR", "EUR", 120000),
+        ("12.- CHF", "CHF", 1200),
         ("+4,20", "EUR", 420),
         ("0.500", "EUR", 50),
         ("4.2000", "EUR", 420),
@@ -78,6 +81,8 @@ def test_price_is_parsed_exactly(text: str, currency: str, price_minor: int) -> 
         ("-4.20", "EUR", "negative"),
         ("−4.20", "EUR", "negative"),
         ("4.20-", "EUR", "negative"),
+        ("-12,- €", "EUR", "negative"),
+        ("12,- USD", "EUR", "not a price in EUR"),
         ("(4.20)", "EUR", "negative"),
         ("€ -4.20", "EUR", "negative"),
         ("4.20 USD", "EUR", "not a price in EUR"),
@@ -100,6 +105,10 @@ def test_price_is_parsed_exactly(text: str, currency: str, price_minor: int) -> 
 def test_invalid_price_is_rejected_with_reason(text: str, currency: str, message: str) -> None:
     with pytest.raises(ParseError, match=message):
         parse_price(text, currency)
+
+
+def test_dash_for_zero_cents_overrides_the_files_separator() -> None:
+    assert parse_price("1.200,-", "EUR", decimal=".") == 120000
 
 
 def test_decimal_separator_disambiguates_three_digits() -> None:

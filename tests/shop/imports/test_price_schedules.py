@@ -8,9 +8,18 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.errors import InvalidInputError
 from coopnode.node.catalog.schemas import CoordinatesSchema
 from coopnode.node.inventory import periodic_tasks
-from coopnode.node.inventory.rpc_schemas import RemoveListing, UpdateProducts
+from coopnode.node.inventory.rpc_schemas import (
+    AddListing,
+    GetProductVariants,
+    RemoveListing,
+    SalePrice,
+    SaveProduct,
+    UpdateProducts,
+    VariantInput,
+)
 from coopnode.node.runtime.rpc_schemas import ProfileInput, SetProfile
 from coopnode.node.storage.tables.jobs import JobStatus
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -108,11 +117,33 @@ def test_sale_can_be_canceled_by_a_file_or_an_undo(shop: ImportingShop) -> None:
     assert [get_price_at(shop, "2030-07-03T00:00"), get_price_at(shop, "2030-08-01T00:00")] == [400, 600]
 
 
-@pytest.mark.parametrize("terms", [{"currency": "CHF"}, {"base_quantity": 10}, {"tax_included": True}, {"unit": "KGM"}])
+NEW_TERMS = [{"currency": "CHF"}, {"base_quantity": 10}, {"tax_included": True}, {"unit": "KGM"}]
+
+
+@pytest.mark.parametrize("terms", NEW_TERMS)
 def test_new_price_on_other_terms_ends_the_sale(shop: ImportingShop, terms: ListingRecord) -> None:
     assert get_price_at(shop, "2030-07-02T00:00") == 400
     shop.import_rows(ImportedListing("H", {"price_minor": 1_200, "currency": "EUR"} | terms))
     assert shop.get_listings()["H"]["price_minor"] == 1_200
+
+
+@pytest.mark.parametrize("terms", NEW_TERMS)
+@pytest.mark.parametrize("day", ["2030-06-01", "2030-07-02"], ids=["scheduled", "running"])
+def test_editor_does_not_carry_a_sale_over_to_other_terms(shop: ImportingShop, terms: ListingRecord, day: str) -> None:
+    get_price_at(shop, f"{day}T00:00")
+    (item,) = shop.execute(GetProductVariants("H")).variants
+    listing = item.listing | {"price_minor": 1_200} | terms
+    with pytest.raises(InvalidInputError, match="Change or end the sale") as refusal:
+        shop.execute(SaveProduct([VariantInput("H", listing, sale=item.sale)]))
+    assert refusal.value.field == "sale_price0"
+    shop.execute(SaveProduct([VariantInput("H", listing, sale=SalePrice("9.00", "2030-07-01", "2030-07-07"))]))
+    assert [get_price_at(shop, "2030-07-03T00:00"), get_price_at(shop, "2030-08-01T00:00")] == [900, 1_200]
+
+
+@pytest.mark.parametrize("terms", NEW_TERMS)
+def test_replacing_a_product_on_other_terms_cancels_its_sale(shop: ImportingShop, terms: ListingRecord) -> None:
+    shop.execute(AddListing("H", {**HONEY, "price_minor": 1_200, **terms}))
+    assert get_price_at(shop, "2030-07-03T00:00") == 1_200
 
 
 def test_tiers_added_to_an_export_during_a_sale_are_kept(shop: ImportingShop) -> None:

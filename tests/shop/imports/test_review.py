@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.storage.tables.inventory import InventoryTable
 from coopnode.shop.imports import plan, runner
 from coopnode.shop.imports.formats.readers.spreadsheet_worker import format_cell
-from coopnode.shop.imports.models import ReadContext
+from coopnode.shop.imports.models import ImportedListing, ReadContext
 from coopnode.shop.imports.product_rows import ProductRowParser, RowRules
 from coopnode.shop.imports.rpc_schemas import ExportInventory
 from coopnode.shop.imports.table_sources import TableRow, UnknownColumnsError
@@ -207,6 +208,13 @@ def test_woocommerce_asks_about_what_it_cannot_keep(shop: ImportingShop) -> None
     assert shop.get_listings()["T-R"]["tax_class"] == "reduced-rate"
 
 
+def test_tax_class_without_a_rate_is_pointed_out(shop: ImportingShop) -> None:
+    text = "sku,title,price,tax_class,tax_percent\nA,Atlas,9,books,7\nB,Bible,9,books,\nC,Cup,9,,\n"
+    [remark] = map(str, shop.import_text(text, confirm=True).report.remarks)
+    assert "default tax rate does not apply" in remark
+    assert remark.endswith("Rows: 1, starting at row 3.")
+
+
 def test_till_exports() -> None:
     assert summarize_offers(rows := read_example("lightspeed.csv")) == {
         "SH-S": "1990 EUR, stock 4",
@@ -328,6 +336,19 @@ def test_ubl_export_takes_out_the_default_tax(shop: ImportingShop, tmp_path: Pat
     assert ">10.00</cbc:PriceAmount>" in (tmp_path / "export").read_text()
 
 
+@pytest.mark.parametrize("name", ["google-tsv", "dfc"])
+def test_advertised_price_has_the_default_tax_and_is_never_rounded(
+    shop: ImportingShop, tmp_path: Path, name: str
+) -> None:
+    shop.execute(SetInvoiceSettings(default_tax_rate="19"))
+    net = {"title": "Saw", "price_minor": 1_000, "currency": "EUR", "tax_included": False}
+    shop.execute(AddListing("saw", net))
+    shop.execute(AddListing("oats", net | {"title": "Oats", "price_minor": 240, "base_quantity": 1_000}))
+    result = shop.execute(ExportInventory(str(tmp_path / "export"), name))
+    text = (tmp_path / "export").read_text()
+    assert ("11.9" in text, "Oats" in text, result.omitted_skus) == (True, False, ["oats"])
+
+
 @pytest.mark.parametrize("unit", ["C", "M", "/C", "per 100"])
 def test_unit_that_may_be_a_price_basis_is_questioned(unit: str) -> None:
     context = ReadContext(currency="CAD", country="CA")
@@ -337,3 +358,26 @@ def test_unit_that_may_be_a_price_basis_is_questioned(unit: str) -> None:
     assert not context.doubts
     parser.parse(TableRow(3, 3, cells))
     assert "per hundred" in str(*context.doubts.values())
+
+
+@pytest.mark.parametrize(
+    ("price", "decimal", "price_minor", "is_questioned"),
+    [
+        ("2.450 €", ".", 245, True),
+        ("1.200", ".", 120, True),
+        ("1,200", ",", 120, True),
+        ("1.200", ",", 120_000, False),
+        ("1.200,-", ".", 120_000, False),
+        ("0.450", ".", 45, False),
+        ("2.45", ".", 245, False),
+    ],
+)
+def test_price_that_may_mean_thousands_is_questioned(
+    price: str, decimal: str, price_minor: int, is_questioned: bool
+) -> None:
+    context = ReadContext(currency="EUR", country="DE")
+    cells = {"sku": "S1", "title": "Shredder", "price": price}
+    parser = ProductRowParser(RowRules(is_export=False), {name: name for name in cells}, context, decimal)
+    row = parser.parse(TableRow(2, 2, cells))
+    assert isinstance(row, ImportedListing)
+    assert (row.listing["price_minor"], "thousands" in context.doubts) == (price_minor, is_questioned)

@@ -420,6 +420,17 @@ def test_undo_keeps_later_sales_and_edits(shop: ImportingShop) -> None:
         runner.undo_import(shop.execute)
 
 
+def test_undo_only_withdraws_new_products_whose_stock_has_moved(shop: ImportingShop) -> None:
+    shop.import_text("sku,title,price,quantity\nB1,Salt,1,4\nB2,Oil,9,4\nB3,Tea,3,\nB4,Jam,2,\n")
+    sell(shop, "B1", 3)
+    shop.execute(ChangeStock([StockChange(sku, quantity_milli=24_000) for sku in ("B2", "B3")]))
+    runner.undo_import(shop.execute)
+    assert [shop.execute(GetInventoryItem(sku)).is_published for sku in ("B1", "B2", "B3")] == [False] * 3
+    assert shop.get_stock().items() >= {"B1": 1, "B2": 24, "B3": 24}.items()
+    with pytest.raises(NotFoundError):
+        shop.execute(GetInventoryItem("B4"))
+
+
 def test_undo_keeps_a_recount(shop: ImportingShop) -> None:
     shop.import_text("sku,quantity\nA1,0\n")
     shop.execute(ChangeStock([StockChange("A1", quantity_milli=8_000)]))

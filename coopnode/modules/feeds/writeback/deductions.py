@@ -83,10 +83,12 @@ class SalesDeduction(Struct):
             if stated_milli is None or current_milli is None:
                 continue
             change_milli = stated_milli - baselines[key].quantity_milli
-            if self.policy is SalesPolicy.AUTO:  # A fall may be these very sales, entered in the source.
-                change_milli = max(0, change_milli)
             free_milli = _compute_free_milli(tx, key, current_milli, baselines[key])
-            adjusted[key] = _set_milli(key, value, min(stated_milli, free_milli + change_milli))
+            if change_milli:  # A repeated quantity says nothing new, and must not undo a receipt or a count.
+                if self.policy is SalesPolicy.AUTO:  # A fall may be these very sales, entered in the source.
+                    change_milli = max(0, change_milli)
+                free_milli = min(stated_milli, free_milli + change_milli)
+            adjusted[key] = _set_milli(key, value, free_milli)
         return adjusted
 
     def _deduct_unreported(self, tx: Transaction, stock: StockRecords) -> dict[bytes, bytes]:

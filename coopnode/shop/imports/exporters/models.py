@@ -22,12 +22,15 @@ class ExportSeller(Struct, frozen=True):
     member: str
     url: str
     now_ms: int
-    default_tax_bp: int | str | None = None
-    """The rate of the listings that say nothing about tax."""
 
     def listing_url(self, sku: str) -> str:
         """Return the URL of a listing's page."""
         return f"{self.url.rstrip('/')}/listing/{self.member}/{quote(sku, safe='')}"
+
+
+def has_unit_price(listing: ListingRecord) -> bool:
+    """Return whether one unit costs a whole number of minor units. A gram of oats at 2.40 per 1,000 does not."""
+    return not listing.get("price_minor", 0) % listing.get("base_quantity", 1)
 
 
 def compute_advertised_price(listing: ListingRecord) -> int:
@@ -56,3 +59,7 @@ class ExportFormat(Struct, frozen=True):
     extension: str
     media_type: str
     write: Callable[[Iterable[ImportedListing], ExportSeller], Iterator[str]]
+    is_lossless: bool = False
+    """Whether it has the listings as stored. Otherwise, those without a tax rate get the one that they are sold at."""
+    needs_unit_prices: bool = False
+    """Whether it can state only the price of one unit; see `has_unit_price`."""

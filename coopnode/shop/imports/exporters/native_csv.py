@@ -16,7 +16,7 @@ from coopnode.common.money import format_amount, format_milli, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.inventory.cell_escaping import join_list
 from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
-from coopnode.node.inventory.fields import format_unit_code
+from coopnode.node.inventory.fields import format_price_tiers, format_unit_code
 from coopnode.node.inventory.html_to_text import html_to_text, strip_title_markup
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports.exporters.models import ExportSeller
@@ -78,11 +78,6 @@ def _format_price(listing: ListingRecord) -> str:
     return format_amount(listing.get("regular_price_minor", listing["price_minor"]), listing["currency"])
 
 
-def _format_price_tiers(listing: ListingRecord) -> str:
-    tiers = listing.get("price_tiers", ())
-    return ", ".join(f"{quantity}: {format_amount(minor, listing['currency'])}" for quantity, minor in tiers)
-
-
 def _format_bool(value: bool | None) -> str:
     if value is None:
         return ""
@@ -103,7 +98,7 @@ _COLUMN_FORMATTERS: dict[str, Callable[[ListingRecord], str]] = {
     "title": _format_title,
     "price": _format_price,
     "currency": _text_formatter("currency"),
-    "price_tiers": _format_price_tiers,
+    "price_tiers": format_price_tiers,
     "unit": lambda listing: format_unit_code(listing["unit"]) if "unit" in listing else "",
     "pack": lambda listing: _format_unambiguous(listing["pack_milli"]) if "pack_milli" in listing else "",
     "brand": _text_formatter("brand"),

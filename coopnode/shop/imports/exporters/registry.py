@@ -16,9 +16,16 @@ from coopnode.shop.imports.formats.exporters.registry import FORMATS as VENDOR_F
 FORMATS: dict[str, ExportFormat] = {
     export_format.name: export_format
     for export_format in (
-        ExportFormat("csv", "a table for spreadsheet programs", ".csv", "text/csv", native_csv.write_catalog),
         ExportFormat(
-            "ndjson", "one JSON object per line, for programs", ".ndjson", "application/x-ndjson", ndjson.write_catalog
+            "csv", "a table for spreadsheet programs", ".csv", "text/csv", native_csv.write_catalog, is_lossless=True
+        ),
+        ExportFormat(
+            "ndjson",
+            "one JSON object per line, for programs",
+            ".ndjson",
+            "application/x-ndjson",
+            ndjson.write_catalog,
+            is_lossless=True,
         ),
         *VENDOR_FORMATS,
     )

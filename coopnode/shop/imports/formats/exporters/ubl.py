@@ -8,7 +8,6 @@ validates the output against it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
 from itertools import chain
@@ -52,19 +51,8 @@ def write_catalog(products: Iterable[ImportedListing], seller: ExportSeller) -> 
         + "\n"
     )
     for number, product in enumerate(chain((first,), remaining), 1):
-        yield (
-            aggregate_element("CatalogueLine", _line_elements(number, _add_default_tax(product, seller), seller)) + "\n"
-        )
+        yield aggregate_element("CatalogueLine", _line_elements(number, product, seller)) + "\n"
     yield close_document("Catalogue")
-
-
-def _add_default_tax(product: ImportedListing, seller: ExportSeller) -> ImportedListing:
-    """Give a gross price the seller's default rate, without which it cannot be stated net as UBL requires."""
-    listing = product.listing
-    has_own_tax = not listing.keys().isdisjoint({"tax_bp", "tax_category", "tax_class"})
-    if seller.default_tax_bp is None or has_own_tax or not is_tax_included(listing):
-        return product
-    return replace(product, listing=listing | {"tax_bp": seller.default_tax_bp})
 
 
 def _party_elements(name: str, url: str = "", member: str = "") -> str:

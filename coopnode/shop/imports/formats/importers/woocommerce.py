@@ -184,7 +184,7 @@ FORMAT = _LocalizedFormat(
     harmless=r"\w+ \d+ .*|low stock amount|featured|is featured\?",
     last_fixed="parent",  # it exports in batches, and later ones may add attribute and meta columns
     values={
-        "published": {"0|-1": "no"},
+        "published": {"0|-1|2|false": "no"},  # 0 is private, -1 a draft, and 2 pending review
         "available": {"backorder": "yes", "0": "no"},
         "backorder": {"notify|1": "yes"},
     },

@@ -185,6 +185,7 @@ def test_extra_decimals_are_rounded_unless_they_matter(tmp_path: Path, price: st
     [
         ({"published": "0"}, "not published"),
         ({"published": "-1"}, "not published"),
+        ({"published": "2"}, "not published"),  # pending review
         ({"visibility": "hidden"}, "hidden"),
         ({"type": "grouped"}, "grouped"),
         ({"type": "external"}, "external"),
@@ -197,10 +198,11 @@ def test_skipped_product_has_reason(tmp_path: Path, cells: dict[str, str], messa
     assert message in str(skipped.cause)
 
 
-def test_variations_of_unpublished_product_are_skipped(tmp_path: Path) -> None:
+@pytest.mark.parametrize("published", ["0", "-1", "2", "false", "FALSE"])
+def test_variations_of_unpublished_product_are_skipped(tmp_path: Path, published: str) -> None:
     outcomes = import_rows(
         tmp_path,
-        build_row(id="1", type="variable", sku="P", name="p", published="0"),
+        build_row(id="1", type="variable", sku="P", name="p", published=published),
         build_row(id="2", type="variation", sku="V", parent="P"),
     )
     assert [type(outcome) for outcome in outcomes] == [WithdrawnRow, WithdrawnRow]
