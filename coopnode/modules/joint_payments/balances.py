@@ -8,7 +8,7 @@ from coopnode.modules.joint_payments.licenses import CollectingLicense
 from coopnode.modules.joint_payments.tables import CollectingAccount, CollectingTable
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.durations import to_month
+from coopnode.protocol.durations import add_months, to_month
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury.journal import JournalEntry
@@ -70,7 +70,7 @@ class CollectingBalances:
             return None
         members = map(get_party_member_id, (order.seller, order.buyer))
         last_month = max(self._last_settled_months.get((member_id, order.currency), 0) for member_id in members)
-        return last_month + (89 if last_month % 100 == 12 else 1)  # YYYYMM
+        return add_months(last_month, 1)
 
     def _get_open_minor(self, account: CollectingAccount, period: AccountingPeriod, billed_minor: int) -> int:
         """Return what a period's statements still owe the seller, plus what the collector has not reported."""

@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.common.i18n import format_month
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
@@ -17,6 +18,7 @@ from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.governance.public_views import PublicGovernanceView
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import add_months
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.shop.invoices.settings import load_account_scheme
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -114,8 +116,8 @@ def _create_statement_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             **asdict(statement),
             "account_scheme": await admin.node.read(load_account_scheme, admin.node.context),
             "entered_account": form if "iban" in form else statement.account or {},
-            "previous_period": _shift_month(statement.first_month, -1),
-            "next_period": _shift_month(statement.last_month, 1),
+            "previous_period": format_month(add_months(statement.first_month, -1)),
+            "next_period": format_month(add_months(statement.last_month, 1)),
         }
 
     async def mark_paid(request: web.Request, form: Form) -> web.StreamResponse:
@@ -134,12 +136,6 @@ def _create_statement_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         admin, rpc_schemas.SetTreasuryAccount, STATEMENT_PATH, _JOURNAL_ENTRY_RECORDED, _parse_account
     )
     yield admin.form_route("/admin/treasury/account", page.catch(set_account), rpc_schemas.SetTreasuryAccount)
-
-
-def _shift_month(month: int, offset: int) -> str:
-    """Add `offset` months to a YYYYMM number and format it for a URL: "2026-12"."""
-    year, month_index = divmod(month // 100 * 12 + month % 100 - 1 + offset, 12)
-    return f"{year:04}-{month_index + 1:02}"
 
 
 def _parse_account(form: Form) -> rpc_schemas.SetTreasuryAccount:

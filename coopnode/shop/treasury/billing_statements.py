@@ -151,7 +151,8 @@ def build_statement_report(
         if any(item[1] for item in items[currency]):
             empty = StatementRun({(member_id, currency): MemberStatement()}, (), ())
             (shown[currency],) = _build_statement_views(empty, fund_statements(empty, {}), catalog)
-    account = signed_accounts.read_treasury_account(reports.load_payment_account(tx, context))
+    account_record = reports.load_payment_account(tx, context)
+    account = signed_accounts.read_treasury_account(account_record)
     month_or_year = period.last if period.first == period.last else period.last // 100
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:
@@ -172,6 +173,7 @@ def build_statement_report(
         is_central_billing_enabled=statements.is_central_billing_enabled(context.require_state().policy),
         due_ms=get_due_ms(period.last),
         account=TreasuryBankAccount(account["name"], **asdict(AccountNumbers.of(account))) if account else None,
+        account_entered_ms=account_record["at_ms"] if account_record and account else None,
         is_treasurer=reports.is_treasurer(tx, context),
         member=member_id.hex(),
         member_name=catalog.get_member_name(member_id),
@@ -179,6 +181,7 @@ def build_statement_report(
         currencies=[_sum_currency(rows, currency) for currency in sorted({row.currency for row in rows})],
         discrepancies=list(map(describe, run.discrepancies)),
         is_collected_paid_directly=is_collected_paid_directly(context, run),
+        has_left=not context.require_state().is_member(context.member_id),
     )
 
 

@@ -86,6 +86,11 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     output.exit_if_json(response)
     month = format_month(response.last_month) if response.first_month == response.last_month else period
     output.print_line(f"Statement for {response.member_name}, {month}")
+    if response.has_left:
+        output.print_line(
+            "You have left, so these figures lack later payments. "
+            "Ask the treasurer for the amount and account before you pay."
+        )
     if not response.is_central_billing_enabled:
         output.print_line("Central billing is not enabled: new orders are paid individually.")
     if response.is_collected_paid_directly:
@@ -102,7 +107,11 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         account = f", to {response.account.name}, {identify_account(response.account)}" if response.account else ""
         output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
         output.print_line(f"Payment reference: {shorten_reference(statement.number, statement.currency)}")
-        if not account:
+        if response.account_entered_ms is not None:
+            output.print_line(
+                f"The treasurer entered this account on {output.format_time(response.account_entered_ms)[:10]}."
+            )
+        else:
             output.print_line("No account yet: ask the treasurer to run `coopnode treasury set-account`.")
     for summary in response.currencies:
         output.print_line()

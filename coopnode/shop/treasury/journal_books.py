@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from datetime import UTC, date
+from datetime import UTC, date, timedelta
 from fractions import Fraction
 from functools import cached_property
 from itertools import takewhile
@@ -31,6 +31,8 @@ ACCRUAL = "accrual"
 """The type of an entry for what is due but not invoiced."""
 CLAWBACK = "patronage_clawback"
 REBATE_SHARE = "rebate_share"
+MAX_BOOKING_DELAY = timedelta(days=366)
+"""How far a payment's `day` may lie before its `at_ms`."""
 _ACCOUNTS = {
     JournalEntryKind.FEE: Account.FEE_INCOME,
     JournalEntryKind.FEE_REFUND: Account.FEE_INCOME,
@@ -276,10 +278,14 @@ def _add_rate(entry: LedgerEntry, rebate: JournalEntry) -> LedgerEntry:
 
 
 def _get_day(payment: JournalEntry) -> date:
-    """Return the date in the treasurer's time zone, if the record states one that can be, and else in UTC."""
+    """Return the date on which the money moved, if the record states one that can be, and else its own in UTC."""
     day = to_date(payment.at_ms, UTC)
-    near = (day - ONE_DAY, day + ONE_DAY) if day < date.max else ()
-    return next((other for other in near if str(other) == payment.record.get("day")), day)
+    text = str(payment.record.get("day"))
+    try:
+        stated = date.fromisoformat(text)
+    except ValueError:
+        return day
+    return stated if str(stated) == text and -ONE_DAY <= day - stated <= MAX_BOOKING_DELAY else day
 
 
 def _reverse(entry: LedgerEntry, payment_id: bytes, reversal: journal.JournalReversal) -> LedgerEntry:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import date
+from datetime import UTC, date
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.i18n import Message, to_date
@@ -20,7 +20,7 @@ from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.durations import DAY_MS, to_month
+from coopnode.protocol.durations import DAY_MS, add_months, to_month
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
@@ -30,10 +30,11 @@ from coopnode.shop.invoices.bank_details import parse_account
 from coopnode.shop.invoices.settings import load_bank_country
 from coopnode.shop.ledger import exports
 from coopnode.shop.ledger.mapping import load_mapping
-from coopnode.shop.ledger.periods import ONE_DAY, DateRange, describe_late_booking, parse_past_day
+from coopnode.shop.ledger.periods import ONE_DAY, DateRange, describe_late_booking, get_month, parse_past_day
 from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.funding import FundedStatement
+from coopnode.shop.treasury.journal_books import MAX_BOOKING_DELAY
 from coopnode.shop.treasury.rpc_schemas import (
     FILE_EXTENSIONS,
     ExportJournal,
@@ -191,9 +192,8 @@ def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTrea
     holder = " ".join(request.account.name.split())[:70]
     if bool(holder) != bool(account) or not holder.isprintable():
         raise InvalidInputError("Enter both the account holder and the account, or neither.").for_field("name")
-    return publish_journal_records(
-        tx, context, {"kind": journal.BANK_ACCOUNT, **signed_accounts.write_treasury_account(holder, account)}
-    )
+    record = {"kind": journal.BANK_ACCOUNT, "key": context.keys.identity.current.key}
+    return publish_journal_records(tx, context, record | signed_accounts.write_treasury_account(holder, account))
 
 
 def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
@@ -346,8 +346,7 @@ def parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
     """Parse the period of a billing statement; "" means the last complete month. Raises InvalidInputError."""
     if text:
         return parse_period(text, now_ms)
-    month = to_month(now_ms)
-    previous = month - 1 if month % 100 > 1 else month - 89  # December of the previous year
+    previous = add_months(to_month(now_ms), -1)
     return AccountingPeriod(previous, previous)
 
 
@@ -372,6 +371,9 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     elif request.kind in journal.PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     record |= _date_record(tx, context, request.date)
+    paid_month = get_month(date.fromisoformat(record["day"]))
+    if request.kind in journal.PER_MEMBER_KINDS and paid_month < to_month(record["at_ms"]):
+        record.setdefault("month", paid_month)
     if request.kind == journal.JournalEntryKind.PATRONAGE_REFUND:
         record["recorded_ms"] = now_ms
     if request.until.strip():
@@ -393,11 +395,12 @@ def _date_record(tx: Transaction, context: NodeContext, text: str) -> Json:
     now_ms = context.env.now_ms()
     day = parse_past_day(text, to_date(now_ms, context.config.zone), "date")
     at_ms = min(now_ms, parse_date_ms(text) + DAY_MS // 2) if text.strip() else now_ms
-    if not reports.is_treasurer(tx, context, at_ms):
-        raise InvalidInputError(
-            "You were not the treasurer on that date. The treasurer at the time must record this entry."
-        )
-    return {"at_ms": at_ms, "day": str(day)}
+    if reports.is_treasurer(tx, context, at_ms):
+        return {"at_ms": at_ms, "day": str(day)}
+    # `at_ms` must lie in this treasurer's term, but the books follow `day` (treasury.md, 3.5).
+    if to_date(now_ms, UTC) - day > MAX_BOOKING_DELAY:
+        raise InvalidInputError("This date is before your term and more than a year ago.").for_field("date")
+    return {"at_ms": now_ms, "day": str(day)}
 
 
 def _parse_tax_amount(request: RecordJournalEntry, currency: str, amount_minor: int) -> int:

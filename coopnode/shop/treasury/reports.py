@@ -32,6 +32,9 @@ from coopnode.shop.ledger.periods import DateRange
 from coopnode.shop.treasury.journal_books import JournalBooks, get_payee
 from coopnode.shop.treasury.totals import AccountingPeriod, TradeSnapshot
 
+_RefundCache = dict[tuple[int, str, int], Counter[bytes]]
+"""Refunds by (year, currency, last month). Each year depends on all earlier ones, so repeating them is exponential."""
+
 
 class ApprovedSpending(Struct, frozen=True):
     """Spending approved by a vote."""
@@ -55,19 +58,18 @@ def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJourn
 def load_payment_account(tx: Transaction, context: NodeContext) -> Mapping[str, Any] | None:
     """Return the record of the account that members are asked to pay into, if there is one.
 
-    An account outlasts its author's term, but not their suspension, recall or membership: nobody else vouches for it.
+    Only its author vouches for it. So it lapses with their office, and with their key, which a thief may have had.
     """
     coop = context.require_coop()
     loaded = load_journal(tx, context)
     author_id = loaded.bank_account_author_id
-    if loaded.bank_account is None or not coop.state.can_sell(author_id):
+    identity = coop.get_identity(author_id)
+    if loaded.bank_account is None or identity is None or not coop.state.can_sell(author_id):
         return None
-    recall = {"kind": "recall", "office": TREASURER_OFFICE, "member": author_id}
-    is_recalled = any(
-        proposal.effect == recall and outcome.time_ms >= loaded.bank_account["at_ms"]
-        for proposal, outcome in offices.list_passed_proposals(tx, coop)
-    )
-    return None if is_recalled else loaded.bank_account
+    is_in_office = offices.is_office_holder(get_treasurer_terms(tx, coop), author_id, context.env.now_ms())
+    # Release 0.3 names no key.
+    has_same_key = loaded.bank_account.get("key", identity.log[0].key) == identity.current.key
+    return loaded.bank_account if is_in_office and has_same_key else None
 
 
 def is_account_lapsing(tx: Transaction, context: NodeContext) -> bool:
@@ -104,6 +106,7 @@ def compute_refunds(
     last_month: int = MAX_MONTH,
     *,
     paid_ms: int | None = None,
+    cache: _RefundCache | None = None,
 ) -> dict[bytes, int]:
     """Return each member's patronage refund for a year, under the policy in force when its first one was recorded.
 
@@ -135,16 +138,18 @@ def compute_refunds(
         then = (row for row in made if row.reversal is None or row.reversal.at_ms > paid_ms)
         fees_paid |= journal.sum_paid_fees(then, currency, period.first, period.last)
     totals_by_member = trades.reconcile(period).totals
-    unpaid = {
-        member_id: totals.fee_minor - fees_paid[member_id]
-        for (member_id, code), totals in totals_by_member.items()
-        if code == currency
-    }
+    fees = {member_id: totals.fee_minor for (member_id, code), totals in totals_by_member.items() if code == currency}
+    unpaid = Counter(fees)
+    unpaid.subtract(fees_paid)
+    if not keeps_old_rules:
+        # Fee entries also pay for earlier years' refunds that were taken back. That part is no fee of this year.
+        clawbacks = compute_clawback_fees(tx, context, trades, period, cache)
+        unpaid.update({member_id: minor for (member_id, code), minor in clawbacks.items() if code == currency})
     if basis == "equal" and not keeps_old_rules:
         traders = {member_id for member_id, _currency in totals_by_member}
         members = {key for key in members if _has_equal_share(coop.state, key, period, has_traded=key in traders)}
     if first:  # Joining or leaving later must not distribute the same surplus again.
-        members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.recorded_ms}
+        members -= {key for key in members - fees.keys() if coop.state.members[key].since_ms > first.recorded_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
     books = JournalBooks(loaded, bytes.hex)  # Sums need no names.
     other_minor = books.sum_other_result(DateRange.from_months(period.first, period.last), currency)
@@ -172,7 +177,12 @@ def list_paid_refunds(tx: Transaction, context: NodeContext) -> dict[tuple[int, 
 
 
 def compute_clawbacks(
-    tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
+    tx: Transaction,
+    context: NodeContext,
+    year: int,
+    currency: str,
+    last_month: int = MAX_MONTH,
+    cache: _RefundCache | None = None,
 ) -> Counter[bytes]:
     """Return how much of a year's paid patronage refunds each member has lost through returns up to *last_month*."""
     entries = list_paid_refunds(tx, context).get((year, currency))
@@ -181,18 +191,27 @@ def compute_clawbacks(
     paid = Counter[bytes]()
     for entry in entries:
         paid[entry.member_id or b""] += entry.amount_minor
+    cache = {} if cache is None else cache
     # A fee that the bank returns is due again on its own statement, and must not change later ones.
-    compute = partial(compute_refunds, tx, context, year, currency, paid_ms=entries[-1].at_ms)
-    return (paid & Counter(compute(known_month))) - Counter(compute(last_month))
+    compute = partial(compute_refunds, tx, context, year, currency, paid_ms=entries[-1].at_ms, cache=cache)
+    for month in (known_month, last_month):
+        if (year, currency, month) not in cache:
+            cache[year, currency, month] = Counter(compute(month))
+    return (paid & cache[year, currency, known_month]) - cache[year, currency, last_month]
 
 
 def compute_clawback_fees(
-    tx: Transaction, context: NodeContext, trades: TradeSnapshot, period: AccountingPeriod
+    tx: Transaction,
+    context: NodeContext,
+    trades: TradeSnapshot,
+    period: AccountingPeriod,
+    cache: _RefundCache | None = None,
 ) -> Counter[tuple[bytes, str]]:
     """Return what is added to a period's fees, by member and currency, to take back paid patronage refunds.
 
     Otherwise a member could pay a fee, collect the patronage refund, return the sale and get the whole fee back.
     """
+    cache = {} if cache is None else cache
     fees = Counter[tuple[bytes, str]]()
     years = list_paid_refunds(tx, context)
     sold = (
@@ -203,8 +222,8 @@ def compute_clawback_fees(
     for year, currency in years:
         uncovered_before = refunds.sum_uncovered_fees((row for row in carried if row[0] < period.first), year, currency)
         if has_credits or uncovered_before != refunds.sum_uncovered_fees(carried, year, currency):
-            added = compute_clawbacks(tx, context, year, currency, period.last)
-            added -= compute_clawbacks(tx, context, year, currency, period.first - 1)
+            added = compute_clawbacks(tx, context, year, currency, period.last, cache)
+            added -= compute_clawbacks(tx, context, year, currency, period.first - 1, cache)
             fees.update({(member_id, currency): minor for member_id, minor in added.items()})
     return fees
 

@@ -249,6 +249,10 @@ class StatementReportView(Struct):
     discrepancies: list[TradeDiscrepancyView]
     is_collected_paid_directly: bool = False
     """Whether `outstanding` omits collected money, which members pay each other while there is no treasurer."""
+    account_entered_ms: int | None = None
+    """So that members notice a change of the account."""
+    has_left: bool = False
+    """Whether this node's member has left, so that it no longer receives the journal."""
 
 
 class TreasuryExport(Struct):

@@ -201,6 +201,17 @@ def test_money_for_an_order_that_is_never_placed_becomes_a_refund(
     assert coop.env.view_order("anna", cart.orders["anna"])["status"] == "canceled"
 
 
+def test_buyer_is_not_told_that_they_have_canceled_an_expired_order(coop: CollectingCoop) -> None:
+    context = coop.env.net["bert"].context
+    context.config = replace(context.config, smtp_server="127.0.0.1:1")
+    coop.env.net.offline.add("anna")
+    coop.import_transfer(coop.check_out(anna=2, bert=1), 3_570)
+    set_time(coop.env, "2027-12-31T10:00Z")
+    coop.env.post.run_maintenance("bert")
+    emails = {email.subject: email.body["text"] for email in context.database.write(take_due_emails, context, "")}
+    assert "not confirmed in time" in emails["Your order at anna was canceled."]
+
+
 def render_confirmation(coop: CollectingCoop, token: str) -> str:
     def build(tx: Transaction, context: NodeContext) -> str:
         rows = list_checkout_orders(tx, context, token)

@@ -111,6 +111,38 @@ def test_invented_sale_brings_less_than_its_fee_and_a_later_refund_is_taken_back
     assert transport.net.run_operation("blog", rpc(GetStatement), period="2028-02")["statements"] == []
 
 
+def test_refund_that_is_taken_back_is_no_paid_fee_of_a_later_year(transport: FakeTransport) -> None:
+    blog = transport.net["blog"].member_id.hex()
+
+    def get_refunds(year: int) -> int:
+        return sum(row["patronage_refund"]["minor"] for row in get_report(transport, str(year))["members"])
+
+    order = sell(transport, "blog", "blog", 100)  # a fee of 100.00
+    act(transport, "blog", order, "confirm_payment")
+    publish_all_accounts(transport)
+    record(transport, "fee", "100", "blog", period=MONTH)
+    # In the last year, the new sale and the return cancel each other in the totals.
+    for year, days, refund, fee in ((2028, 366, "80", 200), (2029, 335, "160", 100)):
+        transport.net.clock.tick(days * 24 * 60)
+        appoint_treasurer(transport.net, "mill")
+        record(transport, "patronage_refund", refund, "blog", period=str(year - 1))
+        act(transport, "blog", order, "refund", amount_minor=1_190_000)
+        publish_all_accounts(transport)
+        settled = transport.execute("mill", rpc(MarkStatementPaid), member=blog, period=f"{year}-01")
+        assert settled["amount"]["minor"] == 2_000, "a fee of 100.00, less its refund of 80.00"
+
+        transport.net.clock.tick(31 * 24 * 60)
+        order = sell(transport, "blog", "blog", fee)
+        act(transport, "blog", order, "confirm_payment")
+        publish_all_accounts(transport)
+        assert get_refunds(year) == 0, "the only fee of this year is unpaid"
+        record(transport, "fee", "25", "blog", period=f"{year}-02")
+        assert get_refunds(year) == 2_000
+        record(transport, "fee", str(fee - 25), "blog", period=f"{year}-02")
+        assert get_refunds(year) == fee * 80
+        assert get_report(transport, str(year))["excess_entries"] == []
+
+
 def test_reversal_voids_the_entry_that_it_names(transport: FakeTransport) -> None:
     entry = record(transport, "contribution", "100", name="Typo")
     with pytest.raises(InvalidInputError, match="reverse it"):

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from datetime import UTC, timedelta
 from typing import Any
 
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.node.governance.members.rpc_schemas import LeaveCoop
+from coopnode.common.i18n import to_date
+from coopnode.node.governance.members.rpc_schemas import LeaveCoop, RotateKey
+from coopnode.node.governance.procedure.rpc_schemas import ResignOffice
 from coopnode.protocol.durations import DAY_MS
-from coopnode.shop.treasury.rpc_schemas import GetStatement, SetTreasuryAccount
+from coopnode.shop.ledger.periods import get_month
+from coopnode.shop.treasury.books import CoopBooks
+from coopnode.shop.treasury.rpc_schemas import GetStatement, RecordJournalEntry, SetTreasuryAccount
 from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
@@ -72,10 +77,25 @@ def test_leaving_before_a_removal_does_not_keep_the_account(coop: InMemoryCoop) 
     assert get_iban(coop) == ""
 
 
-def test_account_outlasts_an_ordinary_handover(coop: InMemoryCoop) -> None:
+def test_successor_must_enter_the_account_again(coop: InMemoryCoop) -> None:
     elect(coop, "anna")
-    assert get_iban(coop) == IBAN
-    assert not is_asked_for_account(coop, "anna")
+    assert get_iban(coop) == ""
+    assert is_asked_for_account(coop, "anna")
+
+
+def test_resigning_before_a_recall_does_not_keep_the_account(coop: InMemoryCoop) -> None:
+    coop.run_operation("cara", rpc(ResignOffice), office="treasurer")
+    advance_time(coop, 10)
+    assert get_iban(coop) == ""
+
+
+def test_account_lapses_with_the_key_that_entered_it(coop: InMemoryCoop) -> None:
+    coop.run_operation("cara", rpc(RotateKey))
+    advance_time(coop, 10)
+    assert get_iban(coop) == ""
+    assert is_asked_for_account(coop, "cara")
+    set_account(coop, "cara", OTHER_IBAN)
+    assert get_iban(coop) == OTHER_IBAN
 
 
 def test_successor_is_asked_for_the_account_before_its_author_leaves(coop: InMemoryCoop) -> None:
@@ -85,3 +105,25 @@ def test_successor_is_asked_for_the_account_before_its_author_leaves(coop: InMem
     assert [is_asked_for_account(coop, name) for name in ("anna", "bert")] == [True, False]
     set_account(coop, "anna", IBAN)
     assert not is_asked_for_account(coop, "anna")
+
+
+def test_successor_books_a_payment_from_before_their_term(coop: InMemoryCoop) -> None:
+    elect(coop, "anna")
+    today = to_date(coop["anna"].context.env.now_ms(), UTC)
+    paid_on = today - timedelta(days=40)
+    fee = {"kind": "fee", "amount": "10", "member": "bert"}
+    coop.run_operation("anna", rpc(RecordJournalEntry), **fee, date=str(paid_on))
+    with pytest.raises(NodeError, match="more than a year ago"):
+        coop.run_operation("anna", rpc(RecordJournalEntry), **fee, date=str(today - timedelta(days=400)))
+    advance_time(coop, 10)
+    context = coop["bert"].context
+    (entry,) = context.database.read(lambda tx: CoopBooks(tx, context).recorded)
+    assert (entry.day, entry.statement_month) == (paid_on, get_month(paid_on))
+
+
+def test_former_members_statement_says_that_it_is_outdated(coop: InMemoryCoop) -> None:
+    coop.run_operation("bert", rpc(LeaveCoop))
+    assert not coop.run_operation("bert", rpc(GetStatement))["has_left"]
+    coop.clock.tick(15 * 24 * 60)
+    advance_time(coop, 10)
+    assert coop.run_operation("bert", rpc(GetStatement))["has_left"]
