@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import shutil
 from collections import Counter
 from collections.abc import Iterator
@@ -108,6 +109,25 @@ def test_year_end(year: TradingYear) -> None:
         year.run("cara", MarkStatementPaid, member=name, period="2027-12", date="2028-01-14")
     assert {name: year.export(name, "2027") for name in closed} == closed
     check_figures(year)
+
+
+def test_payment_of_a_supplier_bill_can_be_corrected(year: TradingYear) -> None:
+    def list_payments() -> list[tuple[str, str, str]]:
+        rows = csv.DictReader(year.export("bert", ALWAYS, "purchases").removeprefix("\ufeff").splitlines())
+        return [(row["date"], row["invoice"], row["paid"]) for row in rows if row["type"] == "payment"]
+
+    set_time(year.env, "2027-12-20T09:00Z")
+    year.receive_juice()
+    set_time(year.env, "2028-01-15T09:00Z")
+    year.run("bert", ReceiveDelivery, group_buy="far", paid="2028-01-03")
+    year.run("bert", ReceiveDelivery, group_buy="far", paid="2027-12-30")
+    assert list_payments() == [("2027-12-30", "FF-1", "23.80")]
+    year.run("bert", ReceiveDelivery, group_buy="far", invoice="FF-2")
+    assert list_payments() == [("2027-12-30", "FF-2", "23.80")]
+
+    year.run("bert", CloseBooks, period="2027", incomplete=True)
+    year.run("bert", ReceiveDelivery, group_buy="far", paid="2028-01-04")
+    assert list_payments() == [("2027-12-30", "FF-2", "23.80")]
 
 
 def test_rebate_that_is_reversed_after_the_closing_leaves_its_statement(year: TradingYear) -> None:

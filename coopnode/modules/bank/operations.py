@@ -37,6 +37,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_sen
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.orders.customer_accounts import get_accounts
@@ -155,19 +156,46 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
         return _finish(mailbox, row.id)
     owed = invoices.resolve(request.order)
     shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
-    if len(owed) != 1:
+    orders = {thread_id: load_sale(tx, context, thread_id) for thread_id in owed}
+    if left_minor > 0 and not request.separate_payment:
+        _check_not_entered_by_hand(row, list(orders.values()), amount_minor)
+    if len(owed) > 1 and left_minor < 0:
+        shares = _split_returned_payment(row, orders, amount_minor)
+    elif len(owed) != 1:
         known = {item.thread_id for item in service.list_current_allocations(tx, row.id)}
-        orders = {thread_id: load_sale(tx, context, thread_id) for thread_id in owed}
         # What the orders got before a restore from backup comes first.
         forgotten = {
             key: minor for key in owed if key not in known and (minor := sum(service.list_recorded(orders[key], row)))
         }
         shares = forgotten or service.spread_amount(amount_minor, owed)
-        if not shares or left_minor < 0 or any(order.currency != row.currency for order in orders.values()):
+        if not shares or any(order.currency != row.currency for order in orders.values()):
             raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
     for thread_id, share_minor in shares.items():
-        service.allocate(mailbox, row, thread_id, load_sale(tx, context, thread_id), share_minor)
+        service.allocate(mailbox, row, thread_id, orders[thread_id], share_minor)
     return _finish(mailbox, row.id)
+
+
+def _split_returned_payment(
+    row: BankTransactionRow, orders: dict[bytes, OrderState], amount_minor: int
+) -> dict[bytes, int]:
+    """Return the negative shares of a debit that takes back all that the orders were paid. Raises InvalidInputError."""
+    paid = {key: order.paid_minor - order.refunded_minor for key, order in orders.items()}
+    if sum(paid.values()) != amount_minor or any(order.currency != row.currency for order in orders.values()):
+        raise InvalidInputError("This debit differs from what these orders were paid. Assign it in parts.")
+    return {key: -minor for key, minor in paid.items() if minor}
+
+
+def _check_not_entered_by_hand(row: BankTransactionRow, orders: list[OrderState], amount_minor: int) -> None:
+    """Raise InvalidInputError if a credit may be the deposit of checks or cash that the orders already count."""
+    payments = (payment for order in orders for payment in order.payments if payment.currency == row.currency)
+    by_hand = [payment.amount_minor for payment in payments if not payment.payment_id]
+    due_minor = sum(order.balance_due_minor for order in orders)
+    if sum(by_hand) > 0 and (amount_minor in (*by_hand, sum(by_hand)) or amount_minor > due_minor):
+        raise InvalidInputError(
+            "{amount} was already entered by hand. If this is the same money, such as a deposited check, ignore the "
+            "transaction. Otherwise, confirm that it is a separate payment.",
+            amount=format_money(sum(by_hand), row.currency),
+        )
 
 
 def _assign_purchases(mailbox: MessageBox, row: BankTransactionRow, unmatched: dict[bytes, int], minor: int) -> None:

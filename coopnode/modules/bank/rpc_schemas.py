@@ -172,6 +172,7 @@ class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
     expected_minor: int | None = None
     """The unallocated amount shown to the user. If it has changed since, nothing is recorded."""
     not_assigned_before: NotAssignedBefore = False
+    separate_payment: Annotated[bool, Option("Confirm that this is not a payment that was entered by hand.")] = False
 
 
 class SettleBankTransaction(RpcRequest[BankTransactionView], tag="bank.settle"):

@@ -69,6 +69,7 @@ _EVIDENCE = {
     "number": Message("order or invoice number"),
     "amount": Message("same amount"),
     "name": Message("similar name"),
+    "by_hand": Message("this amount was already entered by hand"),
 }
 _OUTCOMES: dict[str, Message] = {
     PaymentOutcome.PAID: Message("The order is paid."),
@@ -92,6 +93,8 @@ class _Candidate(Struct, frozen=True):
     customer: str
     balance_minor: int
     amounts_minor: frozenset[int]
+    by_hand_minor: frozenset[int]
+    """The payments that were entered by hand. Assigning the same money again would count it twice."""
     numbers: re.Pattern[str]
     """Matches the order number and the invoice numbers, with any punctuation."""
 
@@ -161,6 +164,7 @@ class TransactionViewBuilder:
                 (4, "number", candidate.row.thread_id in invoiced or candidate.numbers.search(row.remittance)),
                 (2, "amount", candidate.row.currency == row.currency and amount_minor in candidate.amounts_minor),
                 (1, "name", any(is_similar_name(candidate.customer, payer) for payer in payer_texts)),
+                (0, "by_hand", amount_minor in candidate.by_hand_minor),
             )
             if score := sum(weight for weight, _, is_found in clues if is_found):
                 scored.append((score, candidate, [_EVIDENCE[name] for _, name, is_found in clues if is_found]))
@@ -178,6 +182,7 @@ class TransactionViewBuilder:
         order = reduce_thread(load_thread(self._mailbox.tx, row.thread_id))
         balance_minor = row.total_minor if order is None else order.balance_due_minor
         due_minor = balance_minor if order is None else status.get_amount_due_minor(order)
+        payments = order.payments if order else ()
         numbers = [row.number, *(invoice.number for invoice in (order.invoices if order else ()))]
         patterns = [r"\W*".join(parts) for number in numbers if (parts := re.findall(r"[^\W_]+", number))]
         return _Candidate(
@@ -185,6 +190,7 @@ class TransactionViewBuilder:
             row.customer or ("" if row.for_guest else self._catalog.get_member_name(row.member_id)),
             balance_minor,
             frozenset({balance_minor, due_minor}),
+            frozenset(payment.amount_minor for payment in payments if not payment.payment_id),
             re.compile(rf"(?<![0-9])(?:{'|'.join(patterns) or '(?!)'})(?![0-9])", re.IGNORECASE),
         )
 

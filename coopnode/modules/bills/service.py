@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
+from datetime import UTC
 from typing import Any, NamedTuple
 
 import msgspec
 
+from coopnode.common.i18n import to_date
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
@@ -138,7 +140,7 @@ def record_payment(mailbox: MessageBox, key: BillKey, amount_minor: int, at_ms: 
         parts = {JournalEntryKind.FEE: fee_minor, JournalEntryKind.PAYMENT: amount_minor - fee_minor}
         parts |= {JournalEntryKind.FEE_REFUND: -fee_minor, JournalEntryKind.PAYOUT: fee_minor - amount_minor}
         fields = {"currency": key.currency, "member": key.debtor, "month": key.month, "description": source}
-        fields |= {"at_ms": at_ms} if reports.is_treasurer(tx, context, at_ms) else {}
+        fields |= {"at_ms": at_ms} if reports.is_treasurer(tx, context, at_ms) else {"day": str(to_date(at_ms, UTC))}
         values = [fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in parts.items() if minor > 0]
     if values:
         publish_journal_records(tx, context, *values)

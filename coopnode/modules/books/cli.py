@@ -27,7 +27,9 @@ def books() -> None:
 @add_command(books, "export", "documents.zip 2027-Q1", "EXTF_01.csv --format datev --consultant 1001 --client 1")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
 @click.argument("period", default="")
-@click.option("--format", type=click.Choice(schemas.EXPORT_FORMATS), help="Default: by FILE's extension.")
+@click.option(
+    "--format", type=click.Choice(schemas.EXPORT_FORMATS), help="Default: CSV, unless FILE is .zip or .journal."
+)
 @click.option("--currency", type=CURRENCY, help="Only this currency.")
 @click.option("--consultant", type=int, help="DATEV consultant number.")
 @click.option("--client", type=int, help="DATEV client number.")

@@ -113,7 +113,8 @@ class _OrderValuation:
     def _list_charges(self, state: OrderState, supplied: Sequence[Quantity]) -> list[LedgerEntry]:
         """Return one charge for each tax, at the prices and taxes and with the returns of an earlier state."""
         items = []
-        basis = self._order.tax_basis
+        # Later events may have canceled the goods over whose rates an invoice has split the shipping fee.
+        basis = (state if state.is_shipping_invoiced else self._order).tax_basis
         for line, final, quantity in zip(state.lines, self._order.lines, supplied, strict=False):
             quoted = line.quoted
             if get_tax_rate(quoted).category is TaxCategory.UNKNOWN:  # An invoice may have stated the tax only later.

@@ -21,6 +21,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.shop.invoices.tax_status import TaxStatusHistory
 from coopnode.shop.ledger import hooks, taxes
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
@@ -47,13 +48,12 @@ class ShopBooks:
         self._zone = context.config.zone
         self._catalog = CatalogReader(tx, context)
         self._write_offs = write_offs.load_write_offs(tx)
-        self._settings = load_invoice_settings(tx)
+        settings = load_invoice_settings(tx)
+        self._tax_status = TaxStatusHistory(tx, settings)
         self._tax_table = SellerTerms(tx, context, context.member_id).tax_table
         self.read_ms = context.env.now_ms()
-        self.country = get_issuer(tx, context, self._settings).country
-        self._advance_rules = adjustments.AdvanceRules.from_setting(
-            self._zone, self.country, self._settings.advance_tax
-        )
+        self.country = get_issuer(tx, context, settings).country
+        self._advance_rules = adjustments.AdvanceRules.from_setting(self._zone, self.country, settings.advance_tax)
         self.closed = ClosedPeriods(tx, context)
         self.undocumented: list[str] = []
         """Numbers of the sales that needed a document by the last day and have none."""
@@ -76,8 +76,8 @@ class ShopBooks:
         return self.closed.list_changes((*entries, *taxes.iter_postponed_input_tax(entries)))
 
     def _mark_deduction(self, entry: LedgerEntry) -> LedgerEntry:
-        registered_in = None if self._settings.exemption_reason else self.country
-        return replace(entry, deducts_tax=entry.is_purchase and (entry.country or self.country) == registered_in)
+        is_domestic_purchase = entry.is_purchase and (entry.country or self.country) == self.country
+        return replace(entry, deducts_tax=is_domestic_purchase and not self._tax_status.is_exempt(entry.day))
 
     def _iter_other_entries(self) -> Iterator[LedgerEntry]:
         yield from self._iter_prepaid_entries()

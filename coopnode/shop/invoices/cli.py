@@ -85,6 +85,12 @@ def invoice_settings() -> None:
 @click.option("--tax-number", help="Tax number, such as an EIN or a GST/HST number.")
 @click.option("--registration", help="Company registration number.")
 @click.option("--exemption-reason", help="Legally required exemption note, if you do not charge tax.")
+@click.option(
+    "--tax-status-since",
+    default="",
+    metavar="DATE",
+    help="The day on which your exemption began or ended. Default: the day on which you change its note.",
+)
 @click.option("--exemption-code", help="Exemption code, such as VATEX-FR-FRANCHISE.")
 @click.option("--peppol", help="Your Peppol address, such as 9930:DE136695976.")
 @click.option(

@@ -31,6 +31,7 @@ from coopnode.shop.invoices.models import (
     PaymentMeans,
 )
 from coopnode.shop.orders.addresses import format_locality
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 
 LabeledText = tuple[str, str]
 
@@ -165,7 +166,8 @@ def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
     yield _("Carrier"), document.carrier
     yield _("Tracking number"), document.tracking_number
     if not document.charges:
-        yield _("Delivery method"), document.shipping_method
+        is_pickup = document.shipping_method == PICKUP_METHOD_NAME
+        yield _("Delivery method"), _("Pickup") if is_pickup else document.shipping_method
 
 
 def _format_shipped_line(line: DocumentLine) -> ItemRow:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from msgspec.structs import asdict, replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, to_date
 from coopnode.common.schemas import Json
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -29,6 +29,8 @@ from coopnode.shop.invoices.settings import (
     publish_tax_policies,
     save_invoice_settings,
 )
+from coopnode.shop.invoices.tax_status import record_status
+from coopnode.shop.ledger.periods import parse_past_day
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import sending
 from coopnode.shop.orders.loading import load_note
@@ -53,7 +55,11 @@ def set_invoice_settings(
     tx: Transaction, context: NodeContext, request: schemas.SetInvoiceSettings
 ) -> schemas.InvoiceSettingsView:
     """Update the given invoice settings."""
+    before = load_invoice_settings(tx)
+    today = to_date(context.env.now_ms(), context.config.zone)
+    since = parse_past_day(request.tax_status_since, today, "tax_status_since") if request.tax_status_since else None
     save_invoice_settings(tx, request, get_shop_country(tx, context))
+    record_status(tx, before, load_invoice_settings(tx), since, today)
     options = request.vat_id, request.tax_free_eu_sales, request.tax_free_exports, request.reverse_charge_tag
     if any(value is not None for value in (request.default_tax_rate, *options)):
         publish_tax_policies(tx, context)

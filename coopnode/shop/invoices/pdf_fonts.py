@@ -7,6 +7,7 @@ Korean need a font that is installed on the system.
 from __future__ import annotations
 
 import io
+import unicodedata
 from functools import cache
 from itertools import groupby
 from pathlib import Path
@@ -46,13 +47,18 @@ def mark_up(text: str, font_name: str) -> str:
     for font, group in groupby(text, choose_font):
         chars = "".join(group)
         if font is None:
-            runs.append(PLACEHOLDER * len(chars))
+            runs.append(PLACEHOLDER * sum(map(_is_visible, chars)))
         elif font is primary:
             spaced = (char if char == "\n" or _has_glyph(font, char) else " " for char in chars)
             runs.append(escape("".join(spaced)).replace("\n", "<br/>"))
         else:
             runs.append(f'<font name="{font.fontName}">{escape(chars)}</font>')
     return "".join(runs)
+
+
+def _is_visible(char: str) -> bool:
+    """Return False for direction marks and variation selectors, which come along with pasted text."""
+    return unicodedata.category(char) != "Cf" and not unicodedata.name(char, "").startswith("VARIATION SELECTOR")
 
 
 def _has_glyph(font: TTFont, char: str) -> bool:

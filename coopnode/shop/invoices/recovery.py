@@ -7,6 +7,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.row_copies import copy_setting
 from coopnode.shop.invoices.settings import SETTINGS_KEY
+from coopnode.shop.invoices.tax_status import STATUS_CHANGES_KEY
 
 
 @hooks.adopt_private_state.implement
@@ -14,3 +15,4 @@ def adopt_private_state(tx: Transaction, context: NodeContext, source: Transacti
     """Take the other copy's invoice settings, if there are none here."""
     if is_trusted:
         copy_setting(tx, source, SETTINGS_KEY)
+        copy_setting(tx, source, STATUS_CHANGES_KEY)

@@ -139,6 +139,8 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
     default_tax_rate: Annotated[str | None, Input("Default tax rate (%)", max_length=10)] = None
     region: Annotated[str | None, Input("State or province", max_length=60)] = None
     advance_tax: Literal["", "payment", "delivery"] | None = None
+    tax_status_since: Annotated[str, Input("Exemption began or ended on", "date")] = ""
+    """YYYY-MM-DD; today if this request adds or removes the exemption. Earlier purchases keep their input tax."""
 
     def list_permissions(self) -> list[Permission]:
         """Bank details need a further permission."""

@@ -68,7 +68,7 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings, default_
     updates = {
         name: value.strip() if isinstance(value, str) else value
         for name, value in asdict(request).items()
-        if value is not None
+        if value is not None and name in InvoiceSettings.__struct_fields__
     }
     saved = load_invoice_settings(tx)
     settings = replace(saved, **updates)

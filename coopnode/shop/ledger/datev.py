@@ -85,6 +85,7 @@ _COLUMNS = {
     2: "Soll/Haben-Kennzeichen",
     7: "Konto",
     8: "Gegenkonto (ohne BU-Schlüssel)",
+    9: "BU-Schlüssel",
     10: "Belegdatum",
     11: "Belegfeld 1",
     14: "Buchungstext",
@@ -94,6 +95,8 @@ _COLUMNS = {
     114: "Festschreibung",
 }
 """The positions that are used, of the 125 in version 13 of the format."""
+_FOREIGN_TAX_KEY = '"10"'
+"""Makes DATEV derive another member state's tax, which no standard account does (SKR 03 and 04, footnote 3)."""
 
 
 class DatevClient(NamedTuple):
@@ -135,9 +138,11 @@ def _iter_rows(export: LedgerExport, chart: str, currency: str) -> Iterator[list
     for entry, debit, credit, amount_minor in pairs:
         key = f"{entry.day:%m} {entry.is_purchase} {entry.party} {entry.number or (entry.id, entry.invoice)}"
         latest[key] = entry
-        eu_fields = ('""', "") if credit == Account.ROUNDING else _get_eu_fields(entry)
-        sums[key, numbers[debit], numbers[credit], *eu_fields] += amount_minor
-    for (key, debit, credit, eu_id, eu_rate), amount_minor in sums.items():
+        eu_id, eu_rate = ('""', "") if credit == Account.ROUNDING else _get_eu_fields(entry)
+        is_gross = any(ancestor in _AUTOMATIC_ACCOUNTS for ancestor in iter_ancestors(credit))
+        tax_key = _FOREIGN_TAX_KEY if eu_rate and is_gross else ""
+        sums[key, numbers[debit], numbers[credit], tax_key, eu_id, eu_rate] += amount_minor
+    for (key, debit, credit, tax_key, eu_id, eu_rate), amount_minor in sums.items():
         entry = latest[key]
         if amount_minor:
             yield [
@@ -145,6 +150,7 @@ def _iter_rows(export: LedgerExport, chart: str, currency: str) -> Iterator[list
                 '"S"' if amount_minor > 0 else '"H"',
                 debit,
                 credit,
+                tax_key,
                 f"{entry.day:%d%m}",
                 _quote(re.sub(r"[^A-Za-z0-9/-]", "", entry.number or entry.invoice or entry.order)[:36]),
                 _quote(entry.party if entry.number else f"{entry.order} {entry.party}"),

@@ -34,7 +34,7 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
     currency: str
     sent_ms: int = 0
     order_id: str = ""
-    """What the charges and payments of one claim have in common."""
+    """What the charges and payments of one claim have in common: an order's ID or, in the co-op's books, a member's."""
     order: str = ""
     number: str = ""
     invoice: str = ""

@@ -116,9 +116,10 @@ def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails
     return _decide_for_deposit(situation, listing, fields) if is_deposit(line) and fields.get("tax_bp") else fields
 
 
-def find_tax_country(table: TaxTable, destination: RequestBody) -> str:
-    """Return the country whose tax the seller's table charges at a destination, or "" if it has no rates for there."""
-    if _find_destination_rate(TaxSituation(VatOptions(), table, destination, is_shipped=True), {}) is None:
+def find_tax_country(situation: TaxSituation) -> str:
+    """Return the country whose tax the seller's table charges at a destination, or "" if no rates for there apply."""
+    destination = situation.destination
+    if _find_destination_rate(situation, {}) is None:
         return ""
     return get_vat_territory(destination["country"], destination.get("postcode", "")) or destination["country"]
 
@@ -132,7 +133,7 @@ def _list_taxes(situation: TaxSituation, listing: ListingDetails, fields: QuoteL
     table = situation.table
     country = table.origin.country or situation.seller.vat_country
     if _is_taxed_at_destination(situation, listing):
-        country = find_tax_country(table, situation.destination) or country
+        country = find_tax_country(situation) or country
     return fields.get("taxes") or [{"place": country, "tax_bp": fields["tax_bp"]}]
 
 
@@ -352,7 +353,12 @@ def _find_destination_rate(situation: TaxSituation, listing: ListingDetails) -> 
     table = situation.table
     destination = situation.destination
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))
+    home = situation.seller.vat_country
+    if get_vat_country(situation.vat_id) and territory != home and {territory, home} <= EU_COUNTRIES:
+        return None  # A sale to a business is no distance sale (Articles 14(4) and 32).
     fields = table.find_tax_fields(listing, destination, needs_postcode=country in EU_COUNTRIES and not territory)
     if fields is None and territory not in ("", country):
         return table.find_tax_fields(listing, destination | {"country": territory})
+    if not fields and territory and territory == table.origin.country:
+        return None  # A product's own rate is the one at home, whatever rows other goods have there.
     return fields

@@ -16,14 +16,20 @@ from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_deposi
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_invoice_settings
+from coopnode.shop.orders.quotes import is_physical
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.taxes.decision import follows_eu_rules
 
 MAX_RESUMED_ORDERS = 500
-MISSING_DEPOSIT_RATE = Message(
-    "Are deposits taxed at this address? Add a rate of the class 'deposit' under Taxes (`coopnode tax set`): 0 if not, "
-    "or else the rate that applies."
-)
+
+
+def describe_missing_deposit_rate(terms: SellerTerms) -> Message:
+    """Ask for the country's row. A state's row covers only that state's tax, and would leave a national one open."""
+    return Message(
+        "Are deposits taxed? Add the rate 0 of the class 'deposit' for the whole country under Taxes "
+        "(`coopnode tax set {country} 0 --class deposit`), and the real rate for each place that taxes them.",
+        country=terms.tax_origin.country,
+    )
 
 
 def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
@@ -40,8 +46,12 @@ def expects_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, line
 
 def _needs_rate(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     untaxed = [line for line in lines if get_tax_rate(line).category is TaxCategory.UNKNOWN]
-    if not untaxed or follows_eu_rules(terms.tax_origin):
+    if not untaxed:
         return False
+    if follows_eu_rules(terms.tax_origin):
+        # An invoice can find the VAT in a gross price, but cannot add it to a net one.
+        has_net_goods = any(is_physical(line) and not is_tax_included(line) for line in untaxed)
+        return has_net_goods and bool(terms.get_default_tax({}).get("tax_bp") or terms.tax_table.places)
     # An invoice can state a rate, but not whose tax it is.
     has_rates = any("tax_bp" in (terms.get_listing(line["sku"]) or {}) for line in untaxed)
     return has_rates or bool(terms.tax_table.places) or not all(map(is_tax_included, untaxed))
@@ -56,7 +66,7 @@ def explain_missing_tax(tx: Transaction, context: NodeContext, lines: Iterable[Q
     for line in lines:
         if line["sku"] not in services and lacks_tax(tx, terms, [line]):
             if is_deposit(line):
-                return MISSING_DEPOSIT_RATE
+                return describe_missing_deposit_rate(terms)
             return Message(
                 "No tax rate fits '{title}' at this address. Add one under Taxes (`coopnode tax set`), even 0, and "
                 "check the product's own rate and class.",

@@ -29,7 +29,7 @@ from coopnode.shop.invoices.settings import load_invoice_settings, load_taxing_t
 from coopnode.shop.taxes import csv_import, editing, places, publishing
 from coopnode.shop.taxes import rpc_schemas as schemas
 from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, decide_tax, follows_eu_rules
-from coopnode.shop.taxes.held_orders import MISSING_DEPOSIT_RATE, resume_held_orders
+from coopnode.shop.taxes.held_orders import describe_missing_deposit_rate, resume_held_orders
 from coopnode.shop.taxes.models import HST_PROVINCES, REGIONAL_TAX_COUNTRIES, DestinationRate, format_place
 
 EXPIRY_NOTICE_MS = 14 * DAY_MS
@@ -171,7 +171,7 @@ def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> sc
         if home_bp is not None:
             warnings += _iter_product_warnings(listings, situation)
         if _lacks_deposit_rate(listings, terms, situation):
-            warnings.append(MISSING_DEPOSIT_RATE)
+            warnings.append(describe_missing_deposit_rate(terms))
     home_percent = "" if home_bp is None else format_tax_rate(home_bp)
     return schemas.TaxTableStatus(get_publication_status(tx, context), home_percent, warnings)
 

@@ -184,6 +184,17 @@ def test_suggestion_finds_the_payer_in_the_text(shop: OrderEnvironment, text: st
     assert [message["id"] for message in suggestion["evidence"]] == evidence
 
 
+def test_suggestion_points_out_a_payment_entered_by_hand(shop: OrderEnvironment) -> None:
+    order, _ = buy(shop)
+    shop.send_event("anna", order, "confirm_payment", amount_minor=400)
+    number = shop.view_order("anna", order)["number"]
+    assert import_files(shop, to_camt((400, f"Order {number}"), (300, f"Order {number}"))) == {"review": 2}
+    last_clues = {
+        item["amount"]["minor"]: item["suggestions"][0]["evidence"][-1]["id"] for item in list_transactions(shop)
+    }
+    assert last_clues == {400: "this amount was already entered by hand", 300: "similar name"}
+
+
 def test_transaction_is_assigned_in_parts_and_undone(shop: OrderEnvironment) -> None:
     first = shop.buy()
     second = shop.buy()
@@ -293,3 +304,30 @@ def test_batch_without_amounts_is_not_credited_to_the_one_order_it_names(shop: O
     other = "<TxDtls><RmtInf><Ustrd>Donation</Ustrd></RmtInf></TxDtls></NtryDtls>"
     assert import_files(shop, camt(camt_entry(50_000, reference).replace("</NtryDtls>", other))) == {"review": 1}
     assert get_state(shop, order) == ("unpaid", 950)
+
+
+@pytest.mark.parametrize(("checks", "deposit"), [((400,), 400), ((950,), 950), ((950, 950), 1900), ((950, 950), 950)])
+def test_deposit_of_checks_is_not_assigned_unasked(
+    shop: OrderEnvironment, checks: tuple[int, ...], deposit: int
+) -> None:
+    orders = [buy(shop)[0] for _ in checks]
+    for order, minor in zip(orders, checks, strict=True):
+        shop.send_event("anna", order, "confirm_payment", amount_minor=minor)
+    import_files(shop, to_camt((deposit, "Deposit")))
+    (transaction,) = list_transactions(shop)
+    with pytest.raises(InvalidInputError, match="already entered by hand"):
+        assign(shop, transaction, ",".join(orders))
+    assert get_state(shop, orders[0])[1] == 950 - checks[0]
+    assign(shop, transaction, orders[0], separate_payment=True)
+    assert get_state(shop, orders[0])[1] == 950 - checks[0] - deposit
+
+
+def test_returned_payment_of_several_orders_is_taken_off_all_of_them(shop: OrderEnvironment) -> None:
+    orders, references = zip(buy(shop), buy(shop), strict=True)
+    assert import_files(shop, to_camt((1900, " ".join(references)))) == {"matched": 1}
+    import_files(shop, to_camt((-1900, f"Returned item {' '.join(references)}")))
+    (transaction,) = list_transactions(shop)
+    with pytest.raises(InvalidInputError, match="Assign it in parts"):
+        assign(shop, transaction, ",".join(orders), amount="10")
+    assign(shop, transaction, ",".join(orders))
+    assert ([get_state(shop, order)[1] for order in orders], list_transactions(shop)) == ([950, 950], [])

@@ -139,3 +139,26 @@ def test_any_history_is_booked_as_it_happened(env: OrderEnvironment, seed: int) 
         booked_minor += get_gross_minor(env, month)
         assert booked_minor == pytest.approx(total_minor, abs=2), month  # Discounts are rounded for each part.
     assert booked_minor == totals_minor[-1]
+
+
+def test_purchases_keep_the_tax_status_of_their_day(env: OrderEnvironment) -> None:
+    def set_status(**fields: str) -> list[int]:
+        """Return each month's input tax afterward."""
+        env.post.execute("bert", rpc(SetInvoiceSettings), **fields)
+        tables = [env.post.execute("bert", rpc(GetBookReport), period=month)["tables"] for month in MONTHS]
+        return [table["purchases"]["rows"][0]["amounts"][-1]["minor"] for table in tables]
+
+    env.post.execute("bert", rpc(SetInvoiceSettings), country="DE", vat_id="DE136695976")
+    for month in MONTHS:
+        set_time(env, f"{month}-20T10:00Z")
+        order = env.buy(("PAN", 2))
+        env.send_event("anna", order, "shipment")
+        env.send_event("anna", order, "invoice")
+    set_time(env, "2027-06-03T10:00Z")
+    (tax_minor,) = set(set_status())
+    assert tax_minor > 0
+    assert set_status(exemption_reason="Small business") == [tax_minor] * 3
+    assert set_status(exemption_reason="") == [tax_minor] * 3, "a mistake is undone"
+    assert set_status(exemption_reason="Small business", tax_status_since="2027-04-01") == [tax_minor, 0, 0]
+    assert set_status(tax_status_since="2027-05-01") == [tax_minor, tax_minor, 0]
+    assert set_status(exemption_reason="") == [tax_minor, tax_minor, 0]

@@ -72,6 +72,11 @@ def test_advance_bears_tax_until_the_goods_are_supplied(env: OrderEnvironment) -
     assert (report(env, "sales"), report(env, "sales", "2027-04")) == ([], [("EUR", 3_000, 450, 0, 3_450)])
 
 
+@pytest.mark.parametrize(("period", "is_warned"), [("2027-03", False), ("2027-03-01..2027-03-09", True)])
+def test_part_of_an_open_month_is_provisional(env: OrderEnvironment, period: str, is_warned: bool) -> None:
+    assert ("only whole months" in str(run(env, GetBookReport, period=period)["warnings"])) is is_warned
+
+
 def test_exported_advance_names_its_customer(env: OrderEnvironment) -> None:
     sell_for_cash(env, is_handed_over=False, customer={"name": "Ida Roth"})
     assert b"Ida Roth | advance" in export(env, "hledger")
@@ -270,6 +275,32 @@ def test_oss_and_ec_sales_follow_each_line(env: OrderEnvironment, percent: str, 
     assert report(env, "oss") == [("FR", percent, *oss)]
     assert report(env, "tax")[0] == ("DE", "S", "19", 11_000, 2_090)
     assert report(env, "ec_sales") == [("FR40303265045", "AE", 10_000), ("FR40303265045", "K", 1_000)]
+
+
+@pytest.mark.parametrize(
+    ("vat_id", "tax_free"), [("DE811907980", "goods"), ("DE811907980", "services"), ("FR40303265045", "services")]
+)
+def test_taxed_sale_to_a_business_is_no_distance_sale(env: OrderEnvironment, vat_id: str, tax_free: str) -> None:
+    run(env, SetInvoiceSettings, tax_free_eu_sales=tax_free)
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", countries=["FR"])
+    run(env, SetTaxRate, destination="FR", percent="20", replace=True)
+    order = env.buy(("PAN", 1), customer={"name": "Cèdre", "shipping_address": PARIS, "vat_id": vat_id})
+    env.send_event("anna", order, "invoice")
+    assert report(env, "tax") == [("DE", "S", "19", 1_000, 190)]
+    assert report(env, "oss") == []
+
+
+def test_datev_has_a_tax_key_for_foreign_vat(env: OrderEnvironment) -> None:
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", countries=["FR"])
+    run(env, SetTaxRate, destination="FR", percent="20", replace=True)
+    order = env.buy(("PAN", 1), customer={"name": "Cèdre", "shipping_address": PARIS})
+    for event in ("shipment", "invoice", "confirm_payment"):
+        env.send_event("anna", order, event)
+    rows = [line.split(";") for line in export(env, "datev").decode("cp1252").splitlines()[2:]]
+    assert sorted((row[0], *row[7:9], *row[39:41]) for row in rows) == [
+        ("11,90", "10000", "", '""', ""),
+        ("11,90", "8320", '"10"', '"FR"', "20"),
+    ]
 
 
 def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnvironment) -> None:

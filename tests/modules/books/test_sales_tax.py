@@ -173,6 +173,20 @@ def test_british_invoice_has_net_prices_and_its_export_a_warning(env: OrderEnvir
     assert "no tax codes" in str(file["warnings"])
 
 
+@pytest.mark.parametrize("has_credit_note", [False, True])
+def test_later_cancellation_leaves_the_tax_on_invoiced_shipping(
+    columbia: OrderEnvironment, has_credit_note: bool
+) -> None:
+    order = buy(columbia, "drill", "CA V8W 1A1")["id"]
+    columbia.send_event("anna", order, "invoice")
+    month = get_day(columbia, 0)[:7]
+    columbia.net.clock.tick(31 * 24 * 60)
+    columbia.send_event("anna", order, "cancel")
+    if has_credit_note:
+        columbia.send_event("anna", order, "credit_note")
+    assert report(columbia, "tax_due", month) == [("CA", 550, 0, 550, 550), ("CA-BC", 770, 0, 770, 770)]
+
+
 def test_entered_shipping_date_is_the_shops_day(texas: OrderEnvironment) -> None:
     texas.net["anna"].context.config = replace(texas.net["anna"].context.config, time_zone="America/Chicago")
     order = buy(texas, "drill", "US 77002")["id"]

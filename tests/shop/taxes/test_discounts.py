@@ -34,6 +34,12 @@ def test_percentage_comes_off_before_tax(texas: OrderEnvironment) -> None:
     assert preview(texas, order, bread=1) == 9_743 + 9_000
 
 
+def test_amount_that_staff_enter_comes_off_before_tax(texas: OrderEnvironment) -> None:
+    order = run(texas, CreateOrder, items=[{"sku": "drill", "quantity": 1}], discount="10")
+    assert order["discounts"][0]["amount"]["minor"] == -1_000
+    assert order["total"]["minor"] == 9_743  # 90.00 and 8.25 %
+
+
 def test_amount_comes_off_before_tax(texas: OrderEnvironment) -> None:
     order = sell_with_code(texas, amount="10")
     assert [(tax["net"]["minor"], tax["tax"]["minor"]) for tax in order["taxes"]] == [(9_000, 563), (9_000, 180)]

@@ -252,7 +252,7 @@ def test_seller_says_where_deposits_are_taxed(texas: OrderEnvironment) -> None:
     order = buy(texas, "keg", "US 99201")
     assert "Are deposits taxed" in str(order["warnings"])
     assert "Are deposits taxed" in str(run(texas, ListTaxRates)["warnings"])
-    with pytest.raises(InvalidInputError, match="Are deposits taxed"):
+    with pytest.raises(InvalidInputError, match="tax set US 0 --class deposit"):
         texas.send_event("anna", order["id"], "accept")
     assert "deposits" not in str(run(texas, SetTaxRate, destination="US", percent="0", tax_class="deposit")["warnings"])
     run(texas, SetTaxRate, destination="US-CA", percent="7.25", tax_class="deposit")
