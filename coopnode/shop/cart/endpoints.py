@@ -64,7 +64,8 @@ ORDER_EVENT = ApiEndpoint(
     description=(
         "To retry safely, send an `Idempotency-Key`. Without one, a retry cancels, returns or comments again.\n\n"
         "A refused event gives 400. Its problem type is `version_conflict` if `expected_version` differs, "
-        "`total_mismatch` if `total_minor` does, `invalid_transition` if the status forbids the event, and "
+        "`total_mismatch` if `total_minor` does, `quote_mismatch` if the quote or amendment has been replaced, "
+        "`invalid_transition` if the status forbids the event, and "
         "`limit_exceeded` if too little is left to cancel, receive or return.\n\n"
         "Examples of `data`:\n\n"
         + "\n".join(f"- {action}: `{json.dumps(data)}`" for action, data in order_schemas.EVENT_DATA_EXAMPLES.items())

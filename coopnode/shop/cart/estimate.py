@@ -141,11 +141,13 @@ def estimate_cart(
     *,
     customer_id: bytes | None = None,
     ignore_holidays: bool = False,
+    ignore_stock: bool = False,
 ) -> tuple[SellerEstimate, ...]:
     """Return per-seller estimates in cart order. *destination* holds the address fields of a quote request.
 
     *customer_id* is the member or company that buys, whose discounts, contract prices and tax exemption apply.
     *ignore_holidays* prices an order that is placed once the seller is back.
+    *ignore_stock* prices all items, even those that are sold out.
     """
     estimates: list[SellerEstimate] = []
     destination = {**_add_region(destination), "named_taxes": True}
@@ -160,8 +162,10 @@ def estimate_cart(
             terms.holidays = []
         buyer = None if customer_id is None else terms.get_discount_buyer(customer_id)
         method = cart.shipping_methods.get(seller, "")
+        billing_place = _add_region(cart.billing_place)
+        place = cast("RequestBody", destination)
         parts = _estimate_seller(
-            tx, context, terms, items, cast("RequestBody", destination), method, buyer, _add_region(cart.billing_place)
+            tx, context, terms, items, place, method, buyer, billing_place, ignore_stock=ignore_stock
         )
         key = cart.discount_keys.get(seller)
         estimates += (_apply_discount_code(terms, part, key) if key and part.currency else part for part in parts)
@@ -288,6 +292,8 @@ def _estimate_seller(
     method_name: str,
     buyer: DiscountBuyer | None,
     billing_place: RequestBody,
+    *,
+    ignore_stock: bool,
 ) -> Iterable[SellerEstimate]:
     seller = seller_terms.member_id
     can_sell = context.is_seller(seller) and seller_terms.visibility.shows_member(seller)
@@ -311,7 +317,9 @@ def _estimate_seller(
         quoted = quotes.compute_quote(
             seller_terms,
             {"items": requested, **destination},
-            lambda sku: reservations.get_available_quantity(tx, context, seller_terms, sku, b""),
+            lambda sku: (
+                None if ignore_stock else reservations.get_available_quantity(tx, context, seller_terms, sku, b"")
+            ),
             buyer,
         )
         unmet_minimums = tuple(quotes.list_unmet_minimums(seller_terms, destination, quoted))

@@ -13,6 +13,7 @@ import msgspec
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.node.catalog import shipping_terms
+from coopnode.node.catalog.holidays import HOLIDAY_KIND, ShopHoliday, parse_holidays
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.node.p2p import remote_catalogs
@@ -31,7 +32,6 @@ from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.shop.orders.customer_accounts import CustomerContract, get_accounts
-from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holidays
 from coopnode.shop.shipping.pickup_places import MAX_PICKUP_PLACES, PICKUP_PLACE_KIND, parse_pickup_places
 from coopnode.shop.shipping.rpc_schemas import PickupPlace
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions, follows_eu_rules
@@ -204,8 +204,15 @@ class SellerTerms:
         return [record for record in parsed if record is not None and record["kind"] == kind]
 
     def get_default_tax(self, listing: Mapping[str, object]) -> dict[str, Any]:
-        """Return the fields that the seller's default rate adds to a listing: none if it says anything about tax."""
-        return {} if listing.keys() & {"tax_bp", "tax_category", "tax_class"} else self._default_tax
+        """Return the rate that a listing without its own takes: the default or, in the EU, its class's at the shop."""
+        if listing.keys() & {"tax_bp", "tax_category"}:
+            return {}
+        if "tax_class" not in listing:
+            return self._default_tax
+        if not follows_eu_rules(self.tax_origin):
+            return {}
+        fields = self.tax_table.find_tax_fields(cast("ListingRecord", listing), self.tax_origin.to_destination())
+        return dict(fields or {})
 
     @cached_property
     def _default_tax(self) -> dict[str, Any]:

@@ -53,6 +53,7 @@ _COLUMN_NAMES = _CODE_COLUMNS | {
     "seller": "seller|shop|supplier|vendor|anbieter|verkaufer|vendeur|lieferant|fournisseur|boutique",
 }
 _CODE_AND_QUANTITY = re.compile(r"(.*?[^ ,])[ ,]+(-?[0-9]+(?:[.,][0-9]+)?)")
+_ZERO = re.compile(r"0+([.,]0+)?")
 ListingKey = tuple[bytes, str]
 """(seller, SKU)"""
 
@@ -92,8 +93,10 @@ class QuickOrderMatches:
 
 def parse_text(text: str) -> list[QuickOrderLine]:
     """Parse pasted lines of a code, a quantity (default 1) and optionally a seller. Raises InvalidInputError."""
-    rows = enumerate(text.splitlines(), 1)
-    return _parse_rows([(number, _split_line(line)) for number, line in islice(rows, _MAX_FILE_ROWS) if line.strip()])
+    rows = [(number, line) for number, line in enumerate(text.splitlines()[:_MAX_FILE_ROWS], 1) if line.strip()]
+    first_rows = (line[:_MAX_LINE_CHARS].split(",") for _, line in rows[:MAX_HEADER_ROW])
+    csv_header = next(filter(_is_header_row, first_rows), ())
+    return _parse_rows([(number, _split_line(line, len(csv_header))) for number, line in rows])
 
 
 def read_file(path: Path) -> list[QuickOrderLine]:
@@ -119,16 +122,23 @@ def read_file(path: Path) -> list[QuickOrderLine]:
     return _parse_rows(rows.items())
 
 
-def _split_line(text: str) -> list[str]:
+def _split_line(text: str, column_count: int = 0) -> list[str]:
+    """Split a line into cells. "A,2,5" is 2.5 of A, unless the header's *column_count* has room for all three."""
     text = text[:_MAX_LINE_CHARS].strip(" ")
     delimiter = next((char for char in "\t;" if char in text), ",")
-    if delimiter == "," and (match := _CODE_AND_QUANTITY.fullmatch(text)):
+    cells = next(csv.reader([" ".join(text.splitlines())], delimiter=delimiter), [])
+    fits_header = 1 < len(cells) <= column_count
+    if delimiter == "," and not fits_header and (match := _CODE_AND_QUANTITY.fullmatch(text)):
         return [match[1].strip('"'), match[2]]
-    return next(csv.reader([" ".join(text.splitlines())], delimiter=delimiter), [])
+    return cells
 
 
 def _is_header(cells: Iterable[str]) -> bool:
     return not code_tables.match_columns(cells, _COLUMN_NAMES).keys().isdisjoint(_CODE_COLUMNS)
+
+
+def _is_header_row(cells: Sequence[str]) -> bool:
+    return _is_header(cells) and not any(cell.strip().isdigit() for cell in cells)
 
 
 def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderLine]:
@@ -137,7 +147,7 @@ def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderL
     seller_index = 2
     first = 0
     for position, (_, cells) in enumerate(islice(rows, MAX_HEADER_ROW)):
-        if _is_header(cells) and not any(cell.strip().isdigit() for cell in cells):
+        if _is_header_row(cells):
             columns = {
                 name: cells.index(names[0]) for name, names in code_tables.match_columns(cells, _COLUMN_NAMES).items()
             }
@@ -158,7 +168,8 @@ def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderL
         code = next(filter(None, map(values.get, code_indexes)), "")
         quantity = values.get(quantity_index, "")
         # An order form lists all products, and only those with a quantity are wanted.
-        if quantity not in ("", "0") or (code and not quantity and not first):
+        is_wanted = not _ZERO.fullmatch(quantity) if quantity else bool(code) and not first
+        if is_wanted:
             lines.append(QuickOrderLine(number, code, quantity or "1", values.get(seller_index, "")))
         if len(lines) > MAX_CART_ITEMS:
             raise _too_many_lines_error()

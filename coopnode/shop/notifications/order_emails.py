@@ -36,6 +36,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.addresses import format_locality
 from coopnode.shop.orders.amendments.weights import is_ready_notice
+from coopnode.shop.orders.automatic_texts import AUTOMATIC_MESSAGES
 from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
     GOODS_STAY_ORDERED,
@@ -99,8 +100,8 @@ def build_confirmation(
             sections.append(EmailSection(lines=[_("Attached for your records:"), *(file.name for file in files)]))
         attachments += files
     name = orders[0].member_name if len(orders) == 1 else context.require_state().name
-    if any(map(_is_changed_checkout, orders)):
-        subject = _get_change_title(name, can_accept=can_accept)
+    if changed_order := next(filter(_is_changed_checkout, orders), None):
+        subject = _get_change_title(changed_order.member_name, can_accept=can_accept)
         title = subject
     elif all(order.status not in _UNACCEPTED_STATUSES for order in orders):
         subject = _("Order confirmation from {name}", name=name)
@@ -137,8 +138,8 @@ def build_update(
             is_said_by_title = event.kind is OrderEventKind.COMMENT or title != summary
             description = "" if is_said_by_title else view.description
             quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
-            if view.side == order.side == OrderSide.BUYER:  # A receipt leaves out the guest's own text.
-                quote = ""
+            if view.side == order.side == OrderSide.BUYER and not _is_automatic(event):
+                quote = ""  # A receipt leaves out the guest's own text.
             sections.append(
                 EmailSection(lines=[description, *_describe_details(order, event, notice.event_kind)], quote=quote)
             )
@@ -193,7 +194,12 @@ def _get_change_title(name: str, *, can_accept: bool) -> str:
 
 
 def _get_specific_title(order: OrderView, event: OrderEvent, *, can_accept: bool) -> str:
-    """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
+    """Return a title for the events whose kind alone does not say what happened, or else ""."""
+    is_receipt = event.side is OrderSide.BUYER and order.side == OrderSide.BUYER
+    if is_receipt and event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:
+        if _is_automatic(event):
+            return _("Your order at {name} was canceled.", name=order.member_name)
+        return _("You canceled your order at {name}.", name=order.member_name)
     if event.side is not OrderSide.SELLER or order.is_expired:
         return ""
     number = order.number
@@ -214,6 +220,11 @@ def _get_specific_title(order: OrderView, event: OrderEvent, *, can_accept: bool
         ShipmentStatus.DELIVERED: _("Your order {number} at {name} was delivered.", number=number, name=name),
     }
     return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
+
+
+def _is_automatic(event: OrderEvent) -> bool:
+    """Return whether a node has sent an event by itself, as when it gives up on a seller."""
+    return str(event.body.get("reason")) in AUTOMATIC_MESSAGES
 
 
 def _is_undecided(order: OrderView) -> bool:
@@ -306,8 +317,13 @@ def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
         )
         for line in amendment.lines
     ]
-    total = EmailRow(_("New total"), format_money(amendment.total.after.minor, currency), is_total=True)
-    return EmailSection(_("Proposed change"), items=items, totals=[total])
+    totals = []
+    if amendment.discount.before != amendment.discount.after:
+        totals.append(EmailRow(_("Discount"), format_money(-amendment.discount.after.minor, currency)))
+    if amendment.shipping_fee.before != amendment.shipping_fee.after:
+        totals.append(EmailRow(_("Shipping"), format_money(amendment.shipping_fee.after.minor, currency)))
+    totals.append(EmailRow(_("New total"), format_money(amendment.total.after.minor, currency), is_total=True))
+    return EmailSection(_("Proposed change"), items=items, totals=totals)
 
 
 def _describe_acceptance(order: OrderView) -> str:

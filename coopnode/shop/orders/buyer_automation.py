@@ -42,6 +42,7 @@ from coopnode.shop.orders.tax_exemptions import is_taxed_at_residence
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.status import is_entered_by_seller, iter_events
 from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.order_days import get_quoted_days
 
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
@@ -357,6 +358,10 @@ def _find_requested_method(order: OrderState, authorization: PriceLimitRow) -> i
     index = find_shipping_method(order, authorization.shipping_method, can_ship=can_ship)
     if index is not None and authorization.collector_id is not None:
         return None if is_pickup_place((order.quote or {})["shipping_methods"][index]) else index
+    if index is not None and can_ship and not authorization.shipping_method and delivery_days.get_wanted_day(order):
+        # The delivery for that day is not offered, as below its minimum order. A pickup on no day is no substitute.
+        is_pickup = (order.quote or {})["shipping_methods"][index]["kind"] == ShippingKind.PICKUP
+        return None if is_pickup and get_quoted_days(order.quote, index) is None else index
     return index
 
 

@@ -21,7 +21,7 @@ from coopnode.protocol.orders.collecting import is_via_collector
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders import automatic_texts, quotes
+from coopnode.shop.orders import automatic_texts, quotes, uncollected
 from coopnode.shop.orders.amendments.weights import is_ready_notice
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.shop.orders.loading import get_carrier_id
@@ -32,6 +32,8 @@ EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
 UNCONFIRMED_EVENT = "unconfirmed"
 """Pseudo event for an order that is still not accepted shortly before its delivery or pickup day."""
+UNANSWERED_EVENT = "unanswered"
+"""Pseudo event for an order that still waits for the buyer's approval shortly before its delivery or pickup day."""
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
 COLLECTOR_REFUND_EVENT = "collector_refund"
@@ -95,6 +97,9 @@ def _build_notifications(name: str = "", order: str = "", number: str = "") -> d
             EXPIRY_EVENT: Message("{name} canceled {order} because it has expired.", name=name, order=order),
             UNCONFIRMED_EVENT: Message(
                 "{name} has not confirmed {order} yet, so it may not be ready on your day.", name=name, order=order
+            ),
+            UNANSWERED_EVENT: Message(
+                "Reminder: {name} needs your answer, or {order} will not be ready on your day.", name=name, order=order
             ),
             RECEIPT_EVENTS[OrderEventKind.CANCEL]: Message(
                 "You canceled items in {order} at {name}.", name=name, order=order
@@ -240,7 +245,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
         case OrderEventKind.RECEIVE_RETURN if body.get("text") in EXPIRY_MESSAGES:
             return _("Canceled")
         case OrderEventKind.RECEIVE_RETURN:
-            return _("Return received") + _format_partial_suffix(order, body)
+            label = _("Canceled") if uncollected.is_unpacking(order, event) else _("Return received")
+            return label + _format_partial_suffix(order, body)
         case OrderEventKind.INVOICE if body.get("receipt"):
             return _("Receipt {number}", number=body["number"])
         case OrderEventKind.INVOICE:
@@ -339,12 +345,12 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:
     """Format quantities as "2 × Flour, 1.5 kg Plums", abbreviating long lists."""
-    lines = _translate_deposits(line.quoted for line in order.lines)
+    lines = translate_deposits(line.quoted for line in order.lines)
     return _format_items((lines[number], quantity) for number, quantity in rows)
 
 
-def _translate_deposits(lines: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
-    """A deposit's title is signed in English. It follows the line of its goods."""
+def translate_deposits(lines: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Translate the titles of deposits, which are signed in English. Each follows the line of its goods."""
     translated: list[Mapping[str, Any]] = []
     for line in lines:
         is_deposit = line.get("deposit") and translated
@@ -398,7 +404,7 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
         for change in body.get("changes", ())
         if "quantity" in change and change["line"] < len(order.lines)
     ]
-    added = _translate_deposits(body.get("additions", ()))
+    added = translate_deposits(body.get("additions", ()))
     items = _format_items((line, decode_decimal(line["quantity"])) for line in (*changed, *added))
     return f"{label}: {items}" if items else label
 

@@ -48,15 +48,20 @@ def get_email_status(tx: Transaction, context: NodeContext, order: OrderState, a
         code = _get_remote_code(tx, order)
     elif not address and order.placement is not None:  # Until then, only the guest's site has the address.
         code = "no_address"
-    elif is_email_left_to_seller(order):
+    elif is_emailed_by_seller(tx, context, order):
         code = _get_stand_in_code(tx, context, order, address)
-    elif has_unapplied_correction(tx, context, order):
-        code = "stopped"
     elif get_party_member_id(order.buyer) == context.member_id:
         code = _get_local_code(tx, context, order.history[0].message.thread_id)
     else:
         code = _get_remote_code(tx, order)
     return BuyerEmailStatus(code, is_told=code in ("sent", "queued"), description=_DESCRIPTIONS[code])
+
+
+def is_emailed_by_seller(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return whether the seller emails a guest in place of their site, which has no mail server or a wrong address."""
+    return is_email_left_to_seller(order) or (
+        is_guest_party(order.buyer) and has_unapplied_correction(tx, context, order)
+    )
 
 
 def has_unapplied_correction(tx: Transaction, context: NodeContext, order: OrderState) -> bool:

@@ -1,4 +1,4 @@
-"""Take back empty containers without knowing which orders sold them.
+"""Take back a customer's empty containers without knowing which orders sold them. See also `walk_in_empties`.
 
 Each affected sale gets an ordinary return of its deposit line, so tax, documents and books need nothing of their own.
 The latest sales come first: they have the current deposit and tax rate, and are the most likely to be still unpaid.
@@ -33,11 +33,13 @@ from coopnode.shop.orders import debt_controls
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.operations import MAX_ORDER_ROWS, send_order_event
 from coopnode.shop.orders.rpc_schemas import EmptiesReceipt, EmptiesReturn, ReceiveEmpties
-from coopnode.shop.orders.tables.orders import STAFF_CONTACT, OrderTable
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.orders.walk_in_empties import pay_out_deposits
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.recording import load_sale
 from coopnode.shop.webhooks import idempotency
 
+MAX_QUANTITY = 9_999
 MAX_SALES = 50
 """Per request. Each may get a credit note, and the shop takes no orders while those are rendered."""
 
@@ -52,8 +54,11 @@ class _SaleShare(Struct, frozen=True):
 
 def receive_empties(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> EmptiesReceipt:
     """Take back all the empties, once for each idempotency key. Raises NodeError, and then takes back none."""
-    if request.quantity < 1:
-        raise InvalidInputError("Enter a quantity of at least 1.").for_field("quantity")
+    is_walk_in = not (request.account or request.customer)
+    if not (1 <= request.quantity <= MAX_QUANTITY or (is_walk_in and -MAX_QUANTITY <= request.quantity < 0)):
+        raise InvalidInputError("Enter a quantity from 1 to {limit}.", limit=MAX_QUANTITY).for_field("quantity")
+    if is_walk_in and not request.refund_by:
+        raise InvalidInputError("Choose how a walk-in is paid out, or name the customer.").for_field("refund_by")
     now_ms = context.env.now_ms()
     key = request.idempotency_key or context.env.random_bytes(16).hex()
     fingerprint = idempotency.compute_fingerprint(derive_secret(context.keys, "empties"), key, json.encode(request))
@@ -64,22 +69,29 @@ def receive_empties(tx: Transaction, context: NodeContext, request: ReceiveEmpti
     if previous and previous.response:
         return replace(json.decode(previous.response, type=EmptiesReceipt), is_repeated=True)
 
+    if is_walk_in:
+        refund = pay_out_deposits(tx, context, request.sku, request.quantity, request.refund_by)
+        receipt = EmptiesReceipt([], PriceSchema.from_minor(0, refund.currency), refund, request.refund_by)
+    else:
+        receipt = _credit_sales(tx, context, request)
+    idempotency.save_key(tx, fingerprint, now_ms, json.encode(receipt))
+    return receipt
+
+
+def _credit_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> EmptiesReceipt:
     shares = _allocate_empties(tx, context, request)
     mailbox = MessageBox(tx, context)
     returns = [_return_share(mailbox, share, request.refund_by) for share in shares]
-    receipt = EmptiesReceipt(
+    return EmptiesReceipt(
         returns=returns,
         credited=PriceSchema.from_minor(sum(row.credited_minor for row in returns), shares[0].currency),
         refund=PriceSchema.from_minor(sum(row.refund_minor for row in returns), shares[0].currency),
         refund_by=request.refund_by,
     )
-    idempotency.save_key(tx, fingerprint, now_ms, json.encode(receipt))
-    return receipt
 
 
 def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmpties) -> list[_SaleShare]:
     """Spread the empties over sales in one currency. Raises InvalidInputError unless all of them fit."""
-    is_walk_in = not (request.account or request.customer)
     shares: list[_SaleShare] = []
     remaining = request.quantity
     unverified = []
@@ -88,8 +100,6 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
         if request.customer and _may_credit_a_stranger(order):
             if any(available > 0 for _number, available in _iter_open_deposits(order, request.sku)):
                 unverified.append(order.number)
-            continue
-        if is_walk_in and order.balance_due_minor > 0:  # They would pay off a stranger's debt.
             continue
         if shares and order.currency != shares[0].currency:
             continue
@@ -116,7 +126,7 @@ def _allocate_empties(tx: Transaction, context: NodeContext, request: ReceiveEmp
         ).for_field("quantity")
     raise InvalidInputError(
         "You cannot take back more empties of '{sku}' than were sold and not yet returned: {number}. "
-        "Check the product and the customer, or refund the rest as a discount on one of their orders.",
+        "Check the product and the customer, or take back the rest as a walk-in's.",
         sku=truncate_input(request.sku),
         number=request.quantity - remaining,
     ).for_field("quantity")
@@ -138,9 +148,7 @@ def _list_sales(tx: Transaction, context: NodeContext, request: ReceiveEmpties) 
     if request.account:
         company = get_accounts(tx).find_company(context, request.account)
         return table.list_deposit_sales(request.sku, ordered_by=company.customer_id.hex())
-    if request.customer:
-        return table.list_deposit_sales(request.sku, contact=_find_contact(tx, context, request.customer))
-    return table.list_deposit_sales(request.sku, ordered_by=STAFF_CONTACT, contact="")
+    return table.list_deposit_sales(request.sku, contact=_find_contact(tx, context, request.customer))
 
 
 def _find_contact(tx: Transaction, context: NodeContext, text: str) -> str:
@@ -198,7 +206,7 @@ def _return_share(mailbox: MessageBox, share: _SaleShare, refund_by: str) -> Emp
             for _invoice in list_invoices_to_credit(order):
                 send(OrderEventKind.CREDIT_NOTE)
     deposit_minor = before.total.total_minor - order.total.total_minor
-    # A refund that was due before may be another walk-in's.
+    # A refund that was due before is for something else.
     refund_minor = min(deposit_minor, _get_payable_minor(order))
     if refund_minor and refund_by:
         send(OrderEventKind.REFUND, amount_minor=refund_minor, method=refund_by)

@@ -43,6 +43,11 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
 
 
 @Hook
+def is_buyer_bound(tx: Transaction, local: LocalOrder) -> bool:
+    """Return True if the seller already relies on a sale that is not accepted yet, so that a block must not end it."""
+
+
+@Hook
 def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
     """Quote or accept a sale in place of the shop, and return True if nothing else may act on it now."""
 

@@ -21,20 +21,24 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import email_consent, email_quotas, expiry
 from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import REMOTE_GUEST_SCOPE, DeliveryChannel, NotificationTable
+from coopnode.shop.orders import email_status, uncollected
 from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
     EXPIRY_EVENT,
     NOTIFIABLE_EVENTS,
     PROPOSAL_EVENT,
+    UNANSWERED_EVENT,
     UNCONFIRMED_EVENT,
 )
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
-from coopnode.shop.payments.status import is_email_left_to_seller, is_entered_by_seller, iter_events
-from coopnode.shop.shipping.delivery_days import get_wanted_day
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
+from coopnode.shop.shipping.delivery_days import get_wanted_day, load_schedules
+from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
@@ -43,6 +47,10 @@ CHECKOUT_EVENT = "checkout"
 FIRST_EMAIL_WAIT_MS = 30_000
 """How long a checkout's first email waits for the sellers' answers, so that it can confirm all orders at once."""
 _ANSWERS = (OrderEventKind.QUOTE, OrderEventKind.ACCEPT, OrderEventKind.REJECT)
+_WARNING_LEADS_MS = {UNCONFIRMED_EVENT: 12 * HOUR_MS, UNANSWERED_EVENT: 36 * HOUR_MS}
+"""Before the start of an order's day in UTC."""
+_CUTOFF_LEAD_MS = 24 * HOUR_MS
+"""Before the seller's cut-off, after which approving a quote is too late for its day."""
 _EMAIL_ONLY = frozenset({DeliveryChannel.EMAIL})
 
 
@@ -108,8 +116,10 @@ def queue_order_notifications(
 
 
 def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: OrderState, processed_count: int) -> None:
-    """Email a seller's own events after the first *processed_count* to a guest whose site has no mail server."""
-    if not context.config.smtp_server or not is_email_left_to_seller(order) or order.placement is None:
+    """Email a seller's own events after the first *processed_count* to a guest whose site cannot."""
+    if not context.config.smtp_server or order.placement is None:
+        return
+    if not email_status.is_emailed_by_seller(tx, context, order):
         return
     own_events = [event for event in order.history if event.side is OrderSide.SELLER]
     for event in own_events[processed_count:]:
@@ -129,7 +139,9 @@ def queue_remote_guest_emails(tx: Transaction, context: NodeContext, order: Orde
 def _get_notice_kind(order: OrderState, event: OrderEvent) -> str:
     if event.kind is OrderEventKind.REFUND and is_via_collector(order, event.body):
         return COLLECTOR_REFUND_EVENT
-    return EXPIRY_EVENT if expiry.is_expiry_event(event) else str(event.kind)
+    if expiry.is_expiry_event(event):
+        return EXPIRY_EVENT
+    return str(OrderEventKind.CANCEL if uncollected.is_unpacking(order, event) else event.kind)
 
 
 def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: bytes) -> None:
@@ -146,11 +158,17 @@ def queue_guest_expiry(tx: Transaction, context: NodeContext, cancellation: Dire
 
 
 def warn_if_unconfirmed(tx: Transaction, context: NodeContext, order: OrderState) -> int | None:
-    """Tell a guest of this site, once, that the seller has not accepted an order whose day is near.
+    """Tell a guest of this site, once, that an order whose day is near still waits for the seller or for them.
 
     Return when to call this again, or None if there is no need.
     """
-    if order.status not in (OrderStatus.REQUESTED, OrderStatus.ORDERED) or not (day := get_wanted_day(order)):
+    if order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
+        kind = UNCONFIRMED_EVENT
+    elif order.status is OrderStatus.QUOTED or (order.status is OrderStatus.ACCEPTED and order.pending_amendment):
+        kind = UNANSWERED_EVENT
+    else:
+        return None
+    if not (day := get_delivery_day(order)[0] or get_wanted_day(order)):
         return None
     request = order.history[0].message
     row = tx.table(OrderTable).get(request.thread_id, GUEST_SIDE)
@@ -160,17 +178,23 @@ def warn_if_unconfirmed(tx: Transaction, context: NodeContext, order: OrderState
         day_ms = int(datetime.combine(date.fromisoformat(day), time(), UTC).timestamp()) * 1_000
     except ValueError:
         return None
-    # Warn at noon UTC on the day before. A late order gets an hour.
-    warning_ms = max(day_ms - DAY_MS // 2, order.history[-1].message.sent_at_ms + HOUR_MS)
+    warning_ms = day_ms - _WARNING_LEADS_MS[kind]
+    if order.status is OrderStatus.QUOTED:
+        schedules = load_schedules(SellerTerms(tx, context, row.member_id)).values()
+        wanted = date.fromisoformat(day)
+        cutoffs_ms = (schedule.get_cutoff_ms(wanted) for schedule in schedules if not schedule.is_closed(wanted))
+        warning_ms = min([warning_ms, *(cutoff_ms - _CUTOFF_LEAD_MS for cutoff_ms in cutoffs_ms)])
+    # A late order gets an hour.
+    warning_ms = max(warning_ms, order.history[-1].message.sent_at_ms + HOUR_MS)
     now_ms = context.env.now_ms()
     if now_ms < warning_ms:
         return warning_ms
     notices = tx.table(NotificationTable)
-    if now_ms < day_ms + DAY_MS and not notices.has_unseen(request.thread_id, GUEST_SIDE, UNCONFIRMED_EVENT):
+    if now_ms < day_ms + DAY_MS and not notices.has_unseen(request.thread_id, GUEST_SIDE, kind):
         has_email = tx.table(EmailSubscriptionTable).is_active(row.cart_id)
         channels = get_notification_channels(tx, context, is_guest=True, has_email=has_email)
         # No page marks a guest's notifications as seen, so the web channel's row records that this one was queued.
-        notices.add(request.thread_id, GUEST_SIDE, UNCONFIRMED_EVENT, now_ms, channels | {DeliveryChannel.WEB})
+        notices.add(request.thread_id, GUEST_SIDE, kind, now_ms, channels | {DeliveryChannel.WEB})
     return None
 
 
@@ -256,6 +280,15 @@ def redirect_emails(tx: Transaction, context: NodeContext, checkout_id: bytes, e
         tx.jobs.restart(kind=DeliveryChannel.EMAIL, subject_id=row.thread_id)
     if can_email(tx, context, email):
         queue_first_email(tx, context, checkout_id, email, is_verified=False)
+
+
+def confirm_to_corrected_address(tx: Transaction, context: NodeContext, order: OrderState) -> None:
+    """Send an accepted sale's confirmation again, if the seller emails the guest in place of their site."""
+    if context.config.smtp_server and order.number and email_status.is_emailed_by_seller(tx, context, order):
+        thread_id = order.history[0].message.thread_id
+        kind = OrderEventKind.ACCEPT.value
+        tx.table(NotificationTable).withdraw(thread_id, REMOTE_GUEST_SCOPE, kind)
+        tx.table(NotificationTable).add(thread_id, REMOTE_GUEST_SCOPE, kind, context.env.now_ms(), _EMAIL_ONLY)
 
 
 def find_first_email(tx: Transaction, checkout_id: bytes | None) -> JobRow | None:

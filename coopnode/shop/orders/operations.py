@@ -65,7 +65,7 @@ from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME, is_physical
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, SORT_ORDERS, OrderFilter, OrderRow, OrderTable
-from coopnode.shop.payments import recording
+from coopnode.shop.payments import cash, recording
 from coopnode.shop.payments import status as payment_status
 from coopnode.shop.payments.methods import is_suspect_account, require_known_method
 from coopnode.shop.payments.references import find_payment_references
@@ -273,7 +273,7 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
         check_version(load_order(tx, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
         require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
-    with debt_controls.checking_debt(tx, context, row.thread_id):
+    with debt_controls.checking_debt(tx, context, row.thread_id), repricing.checking_prices(mailbox, row.thread_id):
         if kind is OrderEventKind.ACCEPT_AMENDMENT and request.side == OrderSide.SELLER:
             _record_consent(mailbox, row.thread_id, request.data)
         elif kind is OrderEventKind.PLACE_ORDER and side is OrderSide.BUYER:
@@ -506,6 +506,8 @@ def send_order_event(
     fields = _resolve_dates(mailbox.context, order, fields)
     if order.is_collected and kind in _PAYMENT_EVENTS:
         fields = _route_collected_money(mailbox, order, kind, fields)
+    if kind is OrderEventKind.CONFIRM_PAYMENT:
+        fields = cash.settle_rounded_payment(order, fields)
     if order.receipt_minor and kind is OrderEventKind.REFUND and not keep_price:
         _require_refund_due(order, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:

@@ -137,8 +137,9 @@ def compute_quote(
         elif currency and listing["currency"] != currency:
             unavailable.append((sku, OTHER_CURRENCY))
         else:
-            if terms.is_for_staff and "weight_tolerance_bp" in listing:  # They enter what the scales show.
-                listing = listing | {"min_quantity": 0, "quantity_step": "0.001"}
+            if terms.is_for_staff:  # They can break a case, and enter what the scales show.
+                is_divisible = "weight_tolerance_bp" in listing or get_quantity_step(listing) % 1
+                listing = listing | {"min_quantity": 0, "quantity_step": "0.001" if is_divisible else 1}
             quantity, reasons = _fit_quantity(listing, requested, get_available(sku))
             unavailable += [(sku, reason) for reason in reasons]
             if quantity:

@@ -14,7 +14,7 @@ from types import MappingProxyType
 from msgspec.structs import replace
 
 from coopnode.common.schemas import Json
-from coopnode.node.inventory.hooks import find_stock_source, order_changed_stock
+from coopnode.node.inventory.hooks import find_stock_source, stock_changed_here
 from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state import catalog_merge, fork_report, stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
@@ -272,7 +272,7 @@ def sync_order_stock(
         stock = terms.get_stock(sku)
         now_ms = context.env.now_ms()
         if "quantity_milli" in stock:
-            order_changed_stock.run(tx, key, stock["quantity_milli"])
+            stock_changed_here.run(tx, key, stock["quantity_milli"])
             left_milli = stock["quantity_milli"] + sum(movement.change_milli for movement in sku_movements)
             if left_milli < 0 and sku in unmerged:
                 fork_report.add_oversold(tx, sku, -left_milli, thread_id.hex())

@@ -391,6 +391,15 @@ class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
     offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of customers to skip.")] = 0
 
 
+class ItemMarkdown(Struct, frozen=True):
+    """A part of an order's line that was sold below its unit price, such as one dented can of three."""
+
+    sku: str
+    quantity: Quantity
+    amount_minor: int
+    """Off the unit price."""
+
+
 class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """Enter and accept an order that a customer gives you by phone or at the counter."""
 
@@ -420,9 +429,9 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     paid_by: ManualMethod = ""
     """How the customer has paid, for the books. Requires `is_paid`. Empty for the order's payment method."""
     account: str = ""
-    """The name or ID of a company whose prices, credit and details apply. `customer` overrides the details."""
+    """The name or ID of a company whose prices, credit and details apply. `customer` overrides all but its email."""
     discount: str = ""
-    """For this order only: an amount including tax, or a percentage such as 10%."""
+    """For this order only: a percentage such as 10%, or an amount, which is before tax in the US and Canada."""
     purchase_order_number: str = ""
     """The customer's order or job number, for the invoice."""
     is_backorder: bool = False
@@ -434,6 +443,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """
     prices: dict[str, int] = field(default_factory=dict)
     """By SKU, the unit price in minor units that was charged, where that may not be the listed one."""
+    markdowns: tuple[ItemMarkdown, ...] = ()
+    """Only for SKUs in `prices`."""
     is_taxable: bool = False
     """The account's tax exemptions do not cover these goods, such as a farmer's dog food."""
 
@@ -525,7 +536,10 @@ class EmptiesReceipt(Struct):
 
 
 class ReceiveEmpties(RpcRequest[EmptiesReceipt], tag="order.receive_empties"):
-    """Take back empty containers against a customer's latest sales, or else anonymous counter sales."""
+    """Take back empty containers against a customer's latest sales, or else pay out a walk-in.
+
+    A negative quantity corrects a walk-in's payout.
+    """
 
     permission = Permission.SHIPMENTS_WRITE
 
@@ -534,12 +548,12 @@ class ReceiveEmpties(RpcRequest[EmptiesReceipt], tag="order.receive_empties"):
     account: Annotated[str, Option("Name or ID of a trade account.")] = ""
     customer: Annotated[str, Option("Email, phone or full name of any other customer.")] = ""
     refund_by: Annotated[
-        ManualMethod, Option("Record the payout. Otherwise, the refund stays due.", choices=MANUAL_METHODS)
+        ManualMethod, Option("Record the payout. Otherwise, a customer's refund stays due.", choices=MANUAL_METHODS)
     ] = ""
     idempotency_key: Annotated[str, Option("Repeating a key within a week records nothing again.")] = ""
 
     def list_permissions(self) -> list[Permission]:
-        """Whoever takes payments may pay out: unlike a refund, the amount follows from the deposits that were paid."""
+        """Whoever takes payments may pay out: unlike a refund, the amount follows from the product's deposit."""
         return [self.permission, Permission.PAYMENTS_CONFIRM] if self.refund_by else [self.permission]
 
 

@@ -58,7 +58,6 @@ from coopnode.shop.payments import details_email, joint, providers, revocation, 
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.status import is_entered_by_seller, is_on_account, is_settled_separately, iter_events
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.taxes.decision import find_tax_country
 from coopnode.shop.taxes.held_orders import lacks_tax, require_tax
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
@@ -221,7 +220,9 @@ def _find_refusal(
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """End an order that has expired, was quoted too often or comes from a blocked buyer, and return whether it did."""
-    is_refused = blocklist.is_refused(mailbox.tx, mailbox.context, order)
+    is_refused = blocklist.is_refused(mailbox.tx, mailbox.context, order) and not hooks.is_buyer_bound.run_until_result(
+        mailbox.tx, LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
+    )
     quote_count = sum(event.kind is OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history)
     if is_refused or (
         quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
@@ -299,8 +300,11 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     terms = load_taxing_terms(tx, context)
     now_ms = context.env.now_ms()
     if terms.holiday and terms.holiday.refuses(order.request, now_ms) and not is_entered_by_seller(order):
-        reject_order(mailbox, order, automatic_texts.ON_HOLIDAY)
-        return
+        # It may have been sent before the holiday, while this node was off.
+        is_for_later = order.request.get("delivery_date", "") > str(terms.holiday.last_day)
+        if not is_for_later:
+            reject_order(mailbox, order, automatic_texts.ON_HOLIDAY)
+            return
     if is_pickup_route(order) or is_group_buy_share(order):  # never at the price of a listing with the same SKU
         sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
@@ -340,7 +344,8 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     # Commissions are between members, even if the buyer is a guest.
     if draft.commission is not None and statements.is_central_billing_enabled(state.policy):
         body["commission"] = {**draft.commission, "on_statement": True}
-    if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
+    # For the books, since the table can change.
+    if tax_country := tax_exemptions.find_quote_tax_country(terms, order.request, loading.get_buyer_vat_id(tx, order)):
         body["tax_country"] = tax_country
     if _is_taxed_by_table(order) and lacks_tax(tx, terms, draft.lines):
         body["lacks_tax"] = True

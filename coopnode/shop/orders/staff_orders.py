@@ -27,12 +27,12 @@ from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
-from coopnode.node.state.stock_ledger import load_quantity
+from coopnode.node.state.stock_ledger import load_deficit, load_quantity
 from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.crypto.discount_codes import normalize_code
-from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.decimals import decode_decimal, round_half_up
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine, select_fields
@@ -64,16 +64,9 @@ from coopnode.shop.orders import (
 from coopnode.shop.orders.amendments.drafts import discount_line, get_goods_minor
 from coopnode.shop.orders.amendments.operations import send_amendment
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
-from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.customer_accounts import CompanyCustomer, get_accounts
 from coopnode.shop.orders.offer_forms import parse_delivery_date
-from coopnode.shop.orders.quotes import (
-    LIMITED_STOCK,
-    MINIMUM_QUANTITY,
-    PICKUP_METHOD_NAME,
-    QUANTITY_STEP,
-    SOLD_OUT,
-    is_pickup_name,
-)
+from coopnode.shop.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, QUANTITY_STEP, SOLD_OUT, is_pickup_name
 from coopnode.shop.orders.rpc_schemas import (
     CloseOrder,
     CorrectCustomer,
@@ -90,7 +83,13 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import write_offs
 from coopnode.shop.payments.methods import choose_payment_method
-from coopnode.shop.payments.status import ON_ACCOUNT, has_buyer_goods, have_goods_left, is_on_account
+from coopnode.shop.payments.status import (
+    ON_ACCOUNT,
+    has_buyer_goods,
+    have_goods_left,
+    is_entered_by_seller,
+    is_on_account,
+)
 from coopnode.shop.shipping.delivery_days import find_default_day
 from coopnode.shop.taxes.decision import get_vat_territory, is_outside_vat_area
 from coopnode.shop.taxes.editing import parse_exemption
@@ -171,7 +170,11 @@ def _enter_order(mailbox: MessageBox, request: CreateOrder, repeatable: checkout
     try:
         discount_minor, discount_bp = parse_discount_input(request.discount, order.currency)
         if discount_minor or discount_bp:
-            send_amendment(mailbox, thread_id, OrderChanges(discount_minor=discount_minor, discount_bp=discount_bp))
+            is_net = codes.has_net_amounts(SellerTerms(tx, mailbox.context, mailbox.context.member_id))
+            changes = OrderChanges(
+                discount_minor=discount_minor, is_discount_before_tax=is_net, discount_bp=discount_bp
+            )
+            send_amendment(mailbox, thread_id, changes)
     except InvalidInputError as error:
         raise error.for_field("discount") from None
     return thread_id
@@ -184,10 +187,16 @@ def _set_prices(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> 
     if request.discount_code or request.addition_to:
         raise InvalidInputError("An order with its own prices can take only a discount that you enter.")
     order = operations.load_order(mailbox.tx, thread_id)
-    quoted = {line.quoted["sku"]: line.quoted["unit_price_minor"] for line in order.total.lines if not line.is_deposit}
+    lines = {line.quoted["sku"]: line for line in order.total.lines if not line.is_deposit}
+    quoted = {sku: line.quoted["unit_price_minor"] for sku, line in lines.items()}
     if prices := {sku: price for sku, price in request.prices.items() if price != quoted.get(sku)}:
         with debt_controls.checking_debt(mailbox.tx, mailbox.context, thread_id):
             send_amendment(mailbox, thread_id, OrderChanges(prices=prices))
+    for item in request.markdowns:
+        amount_minor = round_half_up(Fraction(item.quantity) * item.amount_minor / lines[item.sku].base_quantity)
+        changes = OrderChanges(discount_minor=amount_minor, is_discount_before_tax=True, discount_sku=item.sku)
+        if amount_minor:
+            send_amendment(mailbox, thread_id, changes)
 
 
 def _load_withdrawn_proposal(tx: Transaction, name: str) -> tuple[OrderState, OrderEvent]:
@@ -240,6 +249,7 @@ def _request_quote(
     fields = {"entered_by_seller": True, "language": context.config.language}
     if request.account:
         company = get_accounts(tx).find_company(context, request.account)
+        _check_account_email(company, request.customer.email)
         fields["trade_account"] = company.customer_id
         customer = msgspec.to_builtins(company.details) | customer
         if request.shipping_method and "billing_address" in customer:
@@ -255,6 +265,15 @@ def _request_quote(
     draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
     checkout.check_out(tx, context, access_token, [draft], customer, fields)
     return checkout.list_checkout_orders(tx, context, access_token)[0].thread_id
+
+
+def _check_account_email(company: CompanyCustomer, email: str) -> None:
+    """Raise InvalidInputError for another address than the account's, which must get its invoices and their links."""
+    if email and email.strip().lower() != company.details.email.lower():
+        raise InvalidInputError(
+            "Email about this order goes to the address of its trade account. Leave this empty, or have the "
+            "customer's details corrected."
+        ).for_field("email")
 
 
 def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) -> None:
@@ -275,16 +294,29 @@ def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         stock_milli = load_quantity(tx, context, sku)
         if stock_milli is not None and request.is_backorder:
             continue
-        if stock_milli is not None and request.is_handed_over:
+        if request.is_handed_over:
+            if stock_milli is None:  # It is only switched off online.
+                continue
             # The customer at the counter comes before any quote, and with a correction also before a waiting order.
             held_milli = 0 if request.correct_stock else reservations.get_held_milli(tx, sku)
             available = decode_decimal(Decimal(max(0, stock_milli - held_milli)) / 1_000)
             if quantity <= available:
                 continue
+        unpacked_milli = reservations.sum_unpacked_milli(tx, [sku])[sku]
         # Otherwise, a correction does not free the goods that others have reserved.
-        if request.correct_stock and stock_milli == available * 1_000:
-            corrections.append(StockChange(sku, delta_milli=int((quantity - available) * 1_000)))
+        if request.correct_stock and stock_milli is not None and stock_milli == available * 1_000:
+            # Goods of unpacked orders are still on the shelf. Selling them makes those orders short, and finds nothing.
+            shelf_milli = stock_milli - load_deficit(tx, sku, stock_milli) + unpacked_milli
+            if (found_milli := int(quantity * 1_000) - shelf_milli) > 0:
+                corrections.append(StockChange(sku, delta_milli=found_milli))
             continue
+        if unpacked_milli:
+            raise InvalidInputError(
+                "{name}: {available} available, and {number} more sold in orders that are not packed yet.",
+                name=sku,
+                available=available,
+                number=decode_decimal(Decimal(unpacked_milli) / 1_000),
+            )
         reason = descriptions.get_unavailable_label(LIMITED_STOCK if available else SOLD_OUT)
         raise InvalidInputError("{name}: {reason}", name=sku, reason=reason)
     if corrections:  # Accepting the order publishes them.
@@ -320,8 +352,10 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     terms = SellerTerms(tx, context, context.member_id)
     code = normalize_code(request.discount_code)
     for item in request.items:
-        if terms.get_listing(item.sku) is None:
+        if (listing := terms.get_listing(item.sku)) is None:
             raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
+        if "price_minor" not in listing:
+            raise InvalidInputError("'{title}' has no price. Give the product one first.", title=listing["title"])
     if (own := codes.load_code(tx, code)) is None and code:
         raise InvalidInputError("There is no discount named '{name}'.", name=truncate_input(code)).for_field(
             "discount_code"
@@ -359,12 +393,8 @@ def _check_quote(mailbox: MessageBox, order: OrderState, request: CreateOrder) -
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     for sku, reason in quote.get("unavailable", ()):
         line = next((line for line in quote["lines"] if line["sku"] == sku), None)
-        if line and reason in (MINIMUM_QUANTITY, QUANTITY_STEP):
-            raise InvalidInputError(
-                "'{title}' is not sold in this quantity. Enter {number} instead.",
-                title=line["title"],
-                number=decode_decimal(line["quantity"]),
-            )
+        if line and reason == QUANTITY_STEP:
+            raise InvalidInputError("'{title}' is sold in whole units.", title=line["title"])
         raise InvalidInputError("{name}: {reason}", name=sku, reason=descriptions.get_unavailable_label(reason))
     if (key := (order.request or {}).get("discount_key")) and "discount_code" not in quote:
         terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
@@ -391,6 +421,11 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     before = loading.load_customer_details(tx, order)
     kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
     after = customers.correct_details(kept, request.customer)
+    account_id = loading.get_customer_id(context, order) if is_entered_by_seller(order) else None
+    if account_id and after.email != before.email:
+        _check_account_email(get_accounts(tx).find_company(context, account_id.hex()), after.email)
+    elif before.email not in ("", after.email):
+        _check_can_replace_email(order)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
     has_moved = after.shipping_address != before.shipping_address
     if has_moved and customers.is_within_radius(tx, context, order, after.shipping_address) is False:
@@ -407,7 +442,15 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
             )
     if "email" in changed and (checkout_id := loading.find_own_checkout(tx, context, order)):
         notifications.redirect_emails(tx, context, checkout_id, after.email)
+    elif "email" in changed:
+        notifications.confirm_to_corrected_address(tx, context, operations.load_order(tx, thread_id))
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _check_can_replace_email(order: OrderState) -> None:
+    """Protect a buyer who has paid: the old address loses its link, and would not hear of a new delivery address."""
+    if (order.payments or order.receipt_minor) and not is_permitted(Permission.PAYMENTS_WRITE):
+        raise InvalidInputError("Only a manager can replace the email address of a paid order.").for_field("email")
 
 
 def honor_price(tx: Transaction, context: NodeContext, request: HonorPrice) -> OrderView:

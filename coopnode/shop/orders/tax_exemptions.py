@@ -26,7 +26,14 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line
-from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, VatOptions, decide_tax, follows_eu_rules
+from coopnode.shop.taxes.decision import (
+    TAX_FIELDS,
+    TaxSituation,
+    VatOptions,
+    decide_tax,
+    find_tax_country,
+    follows_eu_rules,
+)
 from coopnode.shop.taxes.models import TaxExemption, format_place
 from coopnode.shop.taxes.table import build_tax_fields
 
@@ -64,11 +71,22 @@ def is_taxed_at_residence(terms: SellerTerms, skus: Iterable[str], *, is_shipped
     return DIGITAL in kinds and not (is_shipped and None in kinds)
 
 
+def find_quote_tax_country(terms: SellerTerms, request: RequestBody, vat_id: str) -> str:
+    """Return the country whose rates in the seller's table this buyer pays on shipped and digital goods, or ""."""
+    vat_id = tax_ids.parse_or_omit(tax_ids.parse_vat_id, vat_id)
+    options = _get_vat_options(terms, request)
+    return find_tax_country(TaxSituation(options, terms.tax_table, request, is_shipped=True, vat_id=vat_id))
+
+
+def _get_vat_options(terms: SellerTerms, request: RequestBody) -> VatOptions:
+    return VatOptions() if SHARED_ORDER_FIELDS & request.keys() else terms.vat_options
+
+
 def apply_tax(
     terms: SellerTerms, request: RequestBody, quote: QuoteDraft, account: CustomerTerms | None, *, is_shipped: bool
 ) -> QuoteDraft:
     """Return a quote at the listings' own rates with the tax for this buyer, whose `vat_id` is in *request*."""
-    options = VatOptions() if SHARED_ORDER_FIELDS & request.keys() else terms.vat_options
+    options = _get_vat_options(terms, request)
     situation = TaxSituation(
         options,
         terms.tax_table,

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.payments.status import is_paid_in_person, is_receipt_trusted, iter_events
+
+_AFTER_PICKUP = (
+    OrderEventKind.RECEIVE,
+    OrderEventKind.COMPLETE,
+    OrderEventKind.REQUEST_RETURN,
+    OrderEventKind.WITHDRAW,
+)
 
 
 def list_quantities(order: OrderState) -> list[Quantity]:
@@ -24,6 +33,17 @@ def list_quantities(order: OrderState) -> list[Quantity]:
         max(0, min(quantity - line.returned, line.in_transit if is_trusted else quantity))
         for quantity, line in zip(ready, order.lines, strict=True)
     ]
+
+
+def is_unpacking(order: OrderState, event: OrderEvent) -> bool:
+    """Return whether an event is a return in name only: the seller has taken out goods that nobody had collected."""
+    if event.kind is not OrderEventKind.RECEIVE_RETURN:
+        return False
+    for earlier in takewhile(lambda other: other is not event, order.history):
+        is_handover = earlier.kind is OrderEventKind.SHIPMENT and earlier.body["status"] != ShipmentStatus.READY
+        if earlier.reason is None and (is_handover or earlier.kind in _AFTER_PICKUP):
+            return False
+    return True
 
 
 def is_paid_at_pickup(order: OrderState) -> bool:

@@ -28,7 +28,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_p
 from coopnode.protocol.orders import amendments, commissions, invoices, transitions
 from coopnode.protocol.orders.bodies import QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus, ShippingKind
-from coopnode.protocol.orders.group_buys import is_group_buy_share
+from coopnode.protocol.orders.group_buys import is_fee_owed_by_organizer, is_group_buy_share
 from coopnode.protocol.orders.models import (
     OrderEvent,
     OrderInvoice,
@@ -77,7 +77,7 @@ from coopnode.shop.payments.status import (
     mark_overdue,
 )
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.shipping.order_days import get_delivery_day, get_quoted_days
+from coopnode.shop.shipping.order_days import get_delivery_day, get_new_day, get_quoted_days
 from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 from coopnode.shop.taxes.held_orders import explain_missing_tax
 
@@ -322,8 +322,9 @@ def _build_pickups(
 
 
 def get_order_version(order: OrderState) -> int:
-    """Return how many events have changed the order's state, for optimistic concurrency checks."""
-    return sum(event.reason is None and event.kind is not OrderEventKind.COMMENT for event in order.history)
+    """Return how many events have changed the order's state or day, for optimistic concurrency checks."""
+    valid = (event for event in order.history if event.reason is None)
+    return sum(event.kind is not OrderEventKind.COMMENT or bool(get_new_day(event)) for event in valid)
 
 
 def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> schemas.PendingMessageView:
@@ -510,7 +511,7 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderC
     fee_bp = quote.get("fee_bp", 0)
     if not fee_bp:
         return None
-    has_other_payer = is_group_buy_share(order) and "fee_payer" in quote
+    has_other_payer = is_group_buy_share(order) and "fee_payer" in quote and not is_fee_owed_by_organizer(order)
     is_uncovered = is_group_buy_share(order) and not has_other_payer and not is_guest_party(order.buyer)
     compute = sales.compute_share_fee if is_uncovered else sales.compute_fee
     fee_minor = compute(order.total.goods_net_minor, fee_bp)

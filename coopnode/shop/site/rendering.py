@@ -27,6 +27,7 @@ from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
+from coopnode.node.catalog.holidays import ShopHoliday
 from coopnode.node.catalog.listing_links import get_image_path
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.queries import CatalogReader
@@ -49,7 +50,6 @@ from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.products import placeholders, result_lists
 from coopnode.shop.shipping.delivery_days import load_published_schedules
-from coopnode.shop.shipping.holidays import ShopHoliday
 from coopnode.shop.shipping.rpc_schemas import PickupPlace
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.site import audit_descriptions, colors, filters

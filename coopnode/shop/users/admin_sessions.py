@@ -17,7 +17,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission, Role, get_permissions
 from coopnode.node.runtime.node_runtime import NodeRuntime
-from coopnode.node.runtime.rpc_schemas import CreateLoginLink, LoginLink
+from coopnode.node.runtime.rpc_schemas import CreateLoginLink, CreateLoginLinkForHost, LoginLink
 from coopnode.node.state import destinations
 from coopnode.node.state.destination_settings import list_unconfirmed_settings
 from coopnode.node.state.rpc import node_operation
@@ -213,4 +213,7 @@ def _hash_token(token: str) -> bytes:
     return hashlib.sha256(token.encode(errors="replace")).digest()
 
 
-OPERATIONS = (node_operation(CreateLoginLink, create_login_link),)
+OPERATIONS = (
+    node_operation(CreateLoginLink, create_login_link),
+    node_operation(CreateLoginLinkForHost, create_login_link),
+)

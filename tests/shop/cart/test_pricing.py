@@ -90,6 +90,38 @@ async def test_cart_shows_the_tax_of_the_destination(shop: RunningNode) -> None:
     assert "8.875" not in parse_page(await admin.get("/admin/taxes")).text
 
 
+@pytest.mark.parametrize(
+    ("title", "step", "has_unit"),
+    [("Chicken", "4", True), ("Chicken", "1", True), ("Chicken, 4 kg", "4", True), ("Chicken, 1 kg", "1", False)],
+)
+async def test_price_by_weight_keeps_its_unit_in_whole_steps(
+    shop: RunningNode, title: str, step: str, has_unit: bool
+) -> None:
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
+    fields = {"sku0": "chicken", "price0": "5.25", "unit": "kg", "quantity_step": step}
+    await admin.post_form("/admin/stock/product", title=title, currency="EUR", **fields)
+    await shop.wait_for_index()
+    for path in ("/?q=chicken", f"/listing/{mill}/chicken"):
+        text = (await guest.page(path)).text
+        assert "€5.25" in text
+        assert ("€5.25 / kg" in text) == has_unit
+
+
+@pytest.mark.parametrize(("step", "quantity"), [("0.05", "1"), ("0.3", "1.2"), ("4", "4")])
+async def test_add_to_cart_proposes_the_unit_of_the_price(shop: RunningNode, step: str, quantity: str) -> None:
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
+    fields = {"sku0": "carrots", "price0": "2.40", "unit": "kg", "quantity_step": step}
+    await admin.post_form("/admin/stock/product", title="Carrots", currency="EUR", **fields)
+    await shop.wait_for_index()
+    assert f'value="{mill}:{quantity}:carrots"' in (await guest.get("/?q=carrots")).text
+    tags = (await guest.page(f"/listing/{mill}/carrots")).tags
+    assert [row["value"] for _tag, row in tags if row.get("id") == "quantity"] == [quantity]
+
+
 @pytest.mark.parametrize(("rate", "is_taxed"), [("0", False), ("7", True)])
 async def test_net_price_is_plus_tax_only_if_there_is_any(shop: RunningNode, rate: str, is_taxed: bool) -> None:
     admin = await log_in_admin(shop)

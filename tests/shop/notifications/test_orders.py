@@ -198,7 +198,7 @@ def list_stand_in_quotas(market: OrderEnvironment, order: str) -> list[EmailPurp
     return [email.recipient.purpose for email in emails if email and email.recipient]
 
 
-@pytest.mark.parametrize(("site", "status"), [("anna", "sent"), ("bert", "stopped")])
+@pytest.mark.parametrize(("site", "status"), [("anna", "sent"), ("bert", "no_server")])
 async def test_correction_cuts_off_a_mistyped_address(
     market: OrderEnvironment, smtp: FakeSmtpServer, site: str, status: str
 ) -> None:
@@ -219,6 +219,23 @@ async def test_correction_cuts_off_a_mistyped_address(
         assert get_email_status(market, order) == status
         links = {(email["To"], await can_open_order(node, email)) for email in smtp.received}
     assert links == ({("nora@example.org", True)} if status == "sent" else set())
+
+
+async def test_seller_emails_the_corrected_address_of_another_sites_guest(
+    market: OrderEnvironment, smtp: FakeSmtpServer
+) -> None:
+    for member in ("anna", "bert"):
+        configure(market, member, **mail_settings(smtp))
+    order = order_as_guest(market)
+    market.post.execute("anna", rpc(CorrectCustomer), order=order, customer={"email": "nora@example.org"})
+    market.send_event("anna", order, "comment", text="Hello")
+    assert list_stand_in_quotas(market, order).count(EmailPurpose.ORDER) == 1, "the confirmation"
+    async with serve_member(market.net, "anna") as node:
+        await run_due_jobs(node.node.jobs)
+        assert get_email_status(market, order) == "sent"
+    texts = [get_text(email) for email in smtp.received if email["To"] == "nora@example.org"]
+    assert "Hello" in texts[-1]
+    assert not any("/order/" in text for text in texts)
 
 
 @pytest.mark.parametrize("sender", ["anna", "bert"])

@@ -19,7 +19,8 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.batches.rpc_schemas import ReportShortage, UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData, GetOrder
+from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails, EraseCustomerData, GetOrder
+from coopnode.shop.orders.schemas import OrderItemInput
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import amend, pick_up, stock_shop
@@ -372,3 +373,25 @@ async def test_pages_say_what_ends_the_offer_of_a_substitute(market: OrderEnviro
         text = parse_page(await session.get(f"{ORDERS}/{order}/edit")).text
         assert "ends the offer" in text
         assert "Only 1 left" in text
+
+
+async def test_order_again_fills_the_form_but_not_the_payment_or_handover(anna: AdminSession) -> None:
+    sale = CreateOrder(
+        [OrderItemInput(sku="flour", quantity=2)],
+        CustomerDetails(name="Mrs Ede", phone="01943 111222"),
+        note="Knock twice",
+        is_paid=True,
+        is_handed_over=True,
+    )
+    order = await anna.node.node.execute(sale)
+    path = f"{ORDERS}/new?copy={order.id}"
+    assert path in parse_page(await anna.get(f"{ORDERS}/{order.id}")).attribute_values("a", "href")
+
+    response = await anna.get(path)
+    page = parse_page(response)
+    values = page.attribute_values("input", "value")
+    assert {"flour", "2", "Mrs Ede", "01943 111222"} <= set(values)
+    assert "Knock twice" in response.text
+    assert 'value="pickup" selected' in response.text
+    assert "checked" not in response.text
+    assert "sku1" in page.attribute_values("input", "name")

@@ -106,12 +106,14 @@ def test_only_the_seller_moves_an_order(shop: OrderEnvironment, orders: list[str
         body = {"event": "comment", "text": "Hello", "delivery_date": day}
         sending.send_event(MessageBox(tx, context), load_order(tx, bytes.fromhex(orders[1])), side, body)
 
+    version = shop.view_order("anna", orders[1])["version"]
     assert update(shop, "move", date=FRIDAY, new_date=SATURDAY, text="Snow.") == [orders[1]]
     assert shop.view_order("bert", orders[1])["history"][-1]["text"].endswith("Sat, 6 Mar 2027. Snow.")
     shop.post.execute("bert", comment, side=OrderSide.BUYER, day=TUESDAY)
     for malformed in (20270307, "2027-02-30", [FRIDAY]):
         shop.post.execute("anna", comment, side=OrderSide.SELLER, day=malformed)
     assert shop.view_order("bert", orders[1])["delivery_date"] == SATURDAY
+    assert shop.view_order("anna", orders[1])["version"] == version + 1, "only the move is a change"
     assert (find(shop, date=FRIDAY), find(shop, date=SATURDAY)) == ([], [orders[1]])
     days = run(shop, ListDeliveryDays)["schedules"][0]["days"]
     assert [day["date"] for day in days if day["order_count"]] == [TUESDAY, SATURDAY]
@@ -267,6 +269,33 @@ def test_lists_leave_out_goods_that_a_substitute_may_replace(shop: OrderEnvironm
     assert [(order["quantity"], order["backordered"]) for order in flour["orders"]] == [(3, 0), (1, 0)]
     goods = {stop["id"]: [item[0] for item in stop["goods"]] for stop in run(shop, GetDeliveryList)["stops"]}
     assert [goods[order] for order in orders] == [["3"], ["1", "1"], []]
+
+
+def test_driver_collects_only_for_the_goods_on_the_list(shop: OrderEnvironment) -> None:
+    limit = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
+    order = shop.buy(("flour", 4), price_limit=limit, payment_method="pickup")
+    run(shop, ReportShortage, sku="flour", available=1, substitute="salt")
+    stops = run(shop, GetDeliveryList)
+    assert [stops["stops"][0]["to_collect"]["minor"], stops["to_collect"][0]["minor"]] == [250, 250]
+    assert not stops["stops"][0]["is_total_final"]
+    shop.send_event(
+        "bert", order, "reject_amendment", amendment=shop.view_order("bert", order)["pending_amendment"]["id"]
+    )
+    assert run(shop, GetDeliveryList)["to_collect"][0]["minor"] == 250
+
+
+def test_shortage_names_packed_orders_and_unpacking_is_no_return(shop: OrderEnvironment, orders: list[str]) -> None:
+    shop.send_event("anna", orders[2], "shipment", status="ready")
+    number = shop.view_order("anna", orders[2])["number"]
+    assert number in run(shop, ReportShortage, sku="flour", available=0)["warning"]["values"]["numbers"]
+    view = shop.send_event("anna", orders[2], "receive_return", lines=[[0, 1]], restock=False)
+    assert view["history"][-1]["description"].startswith("Canceled")
+    shop.send_event("anna", orders[2], "shipment", shipment=1, status="delivered")
+    view = shop.send_event("anna", orders[2], "receive_return", lines=[[0, 1]])
+    assert [event["description"][:8] for event in view["history"] if event["action"] == "receive_return"] == [
+        "Canceled",
+        "Return r",
+    ]
 
 
 def read_slip(shop: OrderEnvironment, order: str, number: str = "next") -> list[tuple[str, int, int]]:

@@ -11,6 +11,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.orders import automatic_texts
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CloseOrder, GetOrder
 from tests.shop.buyers.account_shop import GIL, coop, shop
@@ -51,7 +52,24 @@ async def test_guest_cancels_one_item_and_then_the_rest(shop: RunningNode) -> No
 
     assert (await guest.post(path, form | {"quantity0": ""})).status == 303
     (email,) = await take_emails(shop)
+    assert email["Subject"].startswith("You canceled your order at ")
     assert "Nothing will be shipped" in get_text(email)
+
+
+async def test_approval_email_lists_a_changed_discount_and_shipping_fee(shop: RunningNode) -> None:
+    _, _, form = await place_order(shop)
+    await shop.node.execute(AmendOrder(form["order"], OrderChanges(shipping_fee_minor=690, discount_minor=50)))
+    (email,) = await take_emails(shop)
+    assert "Discount: -€0.50\nShipping: €6.90\nNew total: €9.60" in get_text(email)
+
+
+async def test_empty_account_says_how_to_add_guest_orders(shop: RunningNode) -> None:
+    phone, _, _ = await place_order(shop)
+    desktop = BuyerBrowser(shop)
+    await desktop.sign_in(GIL)
+    assert "sign in on the device where you placed them" in (await desktop.page("/account")).text
+    await phone.sign_in(GIL)
+    assert "View order" in (await desktop.page("/account")).text
 
 
 @pytest.mark.parametrize("quantity", ["0", "3", "some"])

@@ -380,7 +380,21 @@ def test_goods_receipt_covers_back_orders_first(env: OrderEnvironment, quantitie
 def test_goods_that_are_here_can_be_sold_beside_a_back_order(env: OrderEnvironment, is_handed_over: bool) -> None:
     enter(env, 53, is_backorder=True)
     assert enter(env, 1, correct_stock=True, is_handed_over=is_handed_over)["number"]
-    assert receive_flour(env, 10) == "7"
+    assert receive_flour(env, 10) == "6"
+
+
+@pytest.mark.parametrize(("quantity", "left"), [(45, "5"), (50, "0"), (53, "0")])
+def test_selling_the_goods_of_an_unpacked_order_creates_no_stock(
+    env: OrderEnvironment, quantity: int, left: str
+) -> None:
+    unpacked = env.buy(("flour", 10))
+    with pytest.raises(InvalidInputError, match="40 available, and 10 more sold"):
+        enter(env, quantity, is_handed_over=True)
+    enter(env, quantity, is_handed_over=True, correct_stock=True)
+    (demand,) = run(env, GetPickList)["items"][0]["orders"]
+    assert demand["backordered"] == min(10, quantity - 40)
+    env.send_event("anna", unpacked, "cancel")
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
 
 
 def test_back_order_keeps_the_deficit_of_one_that_is_marked_ready(env: OrderEnvironment) -> None:
@@ -405,6 +419,7 @@ def test_back_order_is_one_movement_and_is_marked_on_the_pick_list(env: OrderEnv
 
     before = list_movements()
     for quantity in (10, 43, 4):
+        env.net.clock.tick()  # Orders of the same millisecond are listed in any order.
         enter(env, quantity, is_backorder=True)
     assert sorted(list_movements()) == sorted([*before, "sale", "sale", "sale"])
     assert list_backordered() == [0, 3, 4]

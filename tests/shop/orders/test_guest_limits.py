@@ -29,6 +29,7 @@ from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders import notifications, seller_automation
+from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit, place_order
 from coopnode.shop.orders.filters import explain_status
 from coopnode.shop.orders.operations import load_order
@@ -174,6 +175,7 @@ def test_suspended_member_gets_credit_only_from_a_person(
         assert view(env, order)["status"] == status
         assert ("is suspended" in str(view(env, order)["warnings"])) == (status == "ordered")
         if status == "ordered":
+            assert not env.net.run_operation("anna", rpc(UpdateOrders), action="accept", orders=[order])["updated"]
             act(env, order, "accept")
         assert view(env, order)["status"] == "accepted"
 

@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.discounts.rpc_schemas import SetDiscount
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
@@ -142,6 +143,46 @@ def test_one_stop_shop_keeps_gross_prices(shop: OrderEnvironment) -> None:
     assert list_taxes(buy(shop, *items, method="pick-up")) == [("E", 0, 0), ("S", 700, 140), ("S", 1_900, 190)]
     set_rate(shop, "FR", "5.5", tax_class="books")
     assert list_taxes(buy(shop, ("book", 1))) == [("S", 550, 56)]
+
+
+def add_classed_atlas(shop: OrderEnvironment, **fields: Any) -> None:
+    shop.net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "country": "DE"})
+    set_shipping(shop, 0, countries=["DE", "FR"])
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), default_tax_rate="19")
+    listing = {"title": "Atlas", "currency": "EUR", "price_minor": 1_000, "tax_class": "reduced-rate", **fields}
+    shop.net.run_operation("anna", rpc(AddListing), sku="atlas", listing=listing)
+
+
+@pytest.mark.parametrize("method", ["pick-up", "parcel"])
+def test_home_rate_of_a_class_applies_to_pickups_and_countries_without_rows(
+    shop: OrderEnvironment, method: str
+) -> None:
+    add_classed_atlas(shop, tax_included=False)
+    set_rate(shop, "DE", "7", tax_class="reduced-rate")
+    order = buy(shop, ("atlas", 1), method=method)
+    assert (order["status"], list_taxes(order)) == ("accepted", [("S", 700, 70)])
+
+
+def test_home_rate_of_a_class_leaves_other_goods_their_own(shop: OrderEnvironment) -> None:
+    add_classed_atlas(shop)
+    set_rate(shop, "DE", "7", tax_class="reduced-rate")
+    order = buy(shop, ("atlas", 1), ("pan", 1), shipping_address=PARIS | {"country": "DE", "postcode": "10115"})
+    assert list_taxes(order) == [("S", 700, 65), ("S", 1_900, 190)]
+
+
+def test_net_price_is_not_sold_without_its_vat(shop: OrderEnvironment) -> None:
+    add_classed_atlas(shop, tax_included=False)
+    assert buy(shop, ("atlas", 1))["status"] == "ordered"
+
+
+def test_net_price_waits_if_the_destination_has_rows_only_for_other_goods(shop: OrderEnvironment) -> None:
+    set_rate(shop, "FR", "5.5", tax_class="books")
+    assert buy(shop, ("chair", 1))["status"] == "ordered"
+
+
+def test_gross_price_is_sold_although_its_class_has_no_rate(shop: OrderEnvironment) -> None:
+    add_classed_atlas(shop)
+    assert buy(shop, ("atlas", 1))["status"] == "accepted"
 
 
 def test_sales_tax_is_added_by_state_and_postcode(shop: OrderEnvironment) -> None:

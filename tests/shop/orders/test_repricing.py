@@ -205,6 +205,28 @@ def test_price_follows_the_goods_that_the_buyer_keeps(
     assert (pending and pending.body["total_minor"]) == proposed_minor
 
 
+@pytest.mark.parametrize(
+    ("steps", "proposed_minor"),
+    [
+        ("ready receive return_pans", None),
+        ("ready receive return_pans take_back", None),
+        ("ready receive withdraw_pans take_back", None),
+        ("ready return_pans take_back", 1_000),
+        ("ready_flour cancel_pans receive decline", 1_000),
+    ],
+)
+def test_guest_who_has_paid_and_collected_keeps_the_price_after_a_return(
+    shop: OrderEnvironment, steps: str, proposed_minor: int | None
+) -> None:
+    order = order_at_half_price(shop, add_code(shop, percent="50", minimum="30"))
+    shop.send_event("anna", order, "confirm_payment", amount_minor=1_690)
+    for step in steps.split():
+        assert take_step(shop, order, step), step
+        shop.post.deliver_all()
+    pending = load(shop, order).pending_amendment
+    assert (pending and pending.body["total_minor"]) == proposed_minor
+
+
 def test_no_sequence_hands_over_goods_at_an_unearned_price(shop: OrderEnvironment) -> None:
     key = add_code(shop, percent="50", minimum="30")
     run(shop, SetGuestLimits, stock_percent=100)

@@ -305,6 +305,7 @@ async def test_changes_to_a_user_apply_at_once(owner: AdminSession, coop: LocalC
     assert (await log_in(node, username="ben", password=NEW_PASSWORD)).status == 403
     response = await submit(owner, "/admin/users/change", username="ben", action="remove")
     assert "Check what they set up" in parse_page(await owner.get(response.headers["Location"])).text
+    assert "standing orders, logins to hosted shops" in parse_page(await owner.get(response.headers["Location"])).text
     await node.node.execute(AddUser("ben", Role.MANAGER))
     assert not await is_logged_in(ben)
 
@@ -393,19 +394,20 @@ async def test_cashier_pays_out_for_empties_and_a_packer_only_takes_them_back(no
     listing = {"title": "Beer", "price_minor": 1_000, "currency": "EUR", "deposit_minor": 310}
     await node.node.execute(AddListing("beer", listing))
     cem = await start_session(node, "cem")
-    await cem.post_form("/admin/orders/new", sku0="beer", quantity0="4", is_paid="1", is_handed_over="1")
+    await cem.post_form("/admin/orders/new", sku0="beer", quantity0="4", name="Gil", is_paid="1", is_handed_over="1")
     path = "/admin/orders/empties"
     await node.node.execute(AddUser("pat", Role.FULFILLMENT))
     pat = await start_session(node, "pat")
     assert is_denied(await pat.post_form(path, sku="beer", quantity="2", refund_by="cash"))
     for quantity in ("0", "-1", "1.5", "5"):
-        assert (await cem.post_form(path, sku="beer", quantity=quantity)).status == 400
-    assert "To be refunded" in (await pat.post_form(path, sku="beer", quantity="2")).text
+        assert (await cem.post_form(path, sku="beer", quantity=quantity, customer="Gil")).status == 400
+    assert "To be refunded" in (await pat.post_form(path, sku="beer", quantity="2", customer="Gil")).text
     assert 'name="refund_by"' in (await cem.get(path)).text
     # The refund for the first two stays due.
-    receipt = await cem.post_form(path, sku="beer", quantity="2", refund_by="cash")
-    assert re.search(r"Pay out (<[^>]+>)*€6\.20", receipt.text)
-    assert (await cem.post_form(path, sku="beer", quantity="1", refund_by="cash")).status == 400
+    for customer in ("Gil", ""):
+        receipt = await cem.post_form(path, sku="beer", quantity="2", customer=customer, refund_by="cash")
+        assert re.search(r"Pay out (<[^>]+>)*€6\.20", receipt.text)
+    assert (await cem.post_form(path, sku="beer", quantity="1", customer="Gil", refund_by="cash")).status == 400
 
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:

@@ -41,6 +41,7 @@ from coopnode.shop.orders.batches.rpc_schemas import BulkStep, ListOrderDays, Up
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.orders.schemas import AmendmentSchema
 from coopnode.shop.orders.web_operations import ShowPurchases, SubmitOrderForm
+from coopnode.shop.payments.cash import CashPayment, split_cash
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.status import resolve_method
 from coopnode.shop.site.admin import lists
@@ -148,9 +149,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             version = read_integer(form, "version")
             data = parse_event_data(form)
-            change_minor = _get_change_minor(view, data) if "handed_over" in form else 0
-            if change_minor:
-                data["amount_minor"] -= change_minor
+            change_minor = 0
+            if "handed_over" in form and (cash := _split_cash(view, data)):
+                data["amount_minor"] = cash.paid_minor
+                change_minor = cash.change_minor
             action = rpc_schemas.SubmitOrderAction(
                 order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
             )
@@ -227,13 +229,13 @@ def _list_handovers(order: rpc_schemas.OrderView) -> list[Json]:
     return handovers
 
 
-def _get_change_minor(order: rpc_schemas.OrderView, payment: Json) -> int:
-    """Return what a cash payment has beyond the amount due."""
+def _split_cash(order: rpc_schemas.OrderView, payment: Json) -> CashPayment | None:
+    """Divide an amount that was received in cash into payment and change. Returns None for other methods."""
     due = order.payment.amount_due
     chosen = order.payment.method
     if due is None or chosen is None or resolve_method(payment.get("method", ""), chosen.kind) != "cash":
-        return 0
-    return max(0, int(payment.get("amount_minor", 0)) - due.minor)
+        return None
+    return split_cash(payment["amount_minor"], due.minor, due.currency) if payment.get("amount_minor") else None
 
 
 def _load_short_lines(tx: Transaction, context: NodeContext, order_id: str) -> dict[int, Quantity]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import count, takewhile
 
 import msgspec
@@ -18,6 +18,8 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.pages.checkout_form import parse_address
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.loading import get_customer_id
+from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import (
     REMOVABLE_DETAILS,
@@ -54,17 +56,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes. They must come before those that take any segment for an order's ID."""
     context = admin.node.context
 
-    async def load_new_order(_request: web.Request, form: Form) -> PageValues:
-        """Show the form for a new order."""
+    async def load_new_order(request: web.Request, form: Form) -> PageValues:
+        """Show the form for a new order. The query parameter `copy` names a sale from which to fill it in."""
+        original = None
+        if not form and (original_id := request.query.get("copy")):
+            original = await admin.execute(request, GetOrder(original_id, "seller"))
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             terms = SellerTerms(tx, context, context.member_id)
             defaults = {f"{kind}_country": terms.get_profile().get("country", "") for kind in _ADDRESS_KINDS}
+            if original:
+                account_id = get_customer_id(context, load_order(tx, bytes.fromhex(original.id)))
+                defaults |= _to_copy_form(original, account_id)
+            values = form or defaults | {"idempotency_key": context.env.random_bytes(16).hex()}
+            added_rows = ROWS_PER_STEP if "more" in form or not form else 0
             return {
-                "form": form or defaults | {"idempotency_key": context.env.random_bytes(16).hex()},
-                "row_count": min(
-                    len(_list_rows(form)) + (ROWS_PER_STEP if "more" in form or not form else 0), MAX_ROWS
-                ),
+                "form": values,
+                "row_count": min(len(_list_rows(values)) + added_rows, MAX_ROWS),
                 "first_added_row": len(_list_rows(form)) if "more" in form else None,
                 "shipping_methods": [method.name for method in terms.list_shipping_methods()],
                 "pickup_places": [place.name for place in terms.offered_places],
@@ -142,19 +150,37 @@ def _list_rows(form: Form) -> list[int]:
 
 def _to_addition_form(order: OrderView) -> Form:
     """Return a new order's fields for the goods that a pending amendment adds, with the same customer and delivery."""
-    method = order.shipping_method
-    values = {
-        **to_form_values(order.customer),
-        "shipping_method": method.name if method and method.name != PICKUP_METHOD_NAME else "",
-        "delivery_date": order.delivery_date,
-        "addition_to": order.id,
-        "note": _("Belongs with order {number}.", number=order.number),
-    }
     lines = order.pending_amendment.lines if order.pending_amendment else ()
     additions: dict[str, Quantity] = {}
     for line in lines:
         additions.setdefault(line.sku, line.quantity - line.previous_quantity)  # A deposit line repeats its SKU.
-    for row, (sku, quantity) in enumerate(additions.items()):
+    return {
+        **_to_order_form(order, additions.items()),
+        "delivery_date": order.delivery_date,
+        "addition_to": order.id,
+        "note": _("Belongs with order {number}.", number=order.number),
+    }
+
+
+def _to_copy_form(order: OrderView, account_id: bytes | None) -> Form:
+    """Return a new order's fields that repeat *order*, without its day, prices, payments and handover."""
+    return {
+        **_to_order_form(order, order.wanted_items),
+        "account": account_id.hex() if account_id else "",
+        "email": "" if account_id else order.customer.email,  # An account's address may have changed.
+        "payment_method": order.payment.method.name if order.payment.method else "",
+        "note": order.note,
+    }
+
+
+def _to_order_form(order: OrderView, items: Iterable[tuple[str, Quantity]]) -> Form:
+    """Return a new order's fields for *items*, with the customer and shipping method of *order*."""
+    method = order.shipping_method
+    values = {
+        **to_form_values(order.customer),
+        "shipping_method": method.name if method and method.name != PICKUP_METHOD_NAME else "",
+    }
+    for row, (sku, quantity) in enumerate(items):
         values[f"sku{row}"] = sku
         values[f"quantity{row}"] = format_milli(int(quantity * 1_000))
     return values

@@ -50,7 +50,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order_operations.check_version(recording.load_sale(tx, context, thread_id), request.expected_version)
-    with debt_controls.checking_debt(tx, context, thread_id):
+    with debt_controls.checking_debt(tx, context, thread_id), repricing.checking_prices(mailbox, thread_id):
         send_amendment(mailbox, thread_id, request.changes)
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
@@ -236,6 +236,9 @@ def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
         goods_minor = drafts.get_goods_minor(draft, sku, is_before_tax=is_before_tax)
         if amount_minor := round_half_up(Fraction(goods_minor * changes.discount_bp, BP_SCALE)):
             return drafts.discount_goods(draft, amount_minor, changes.reason.strip(), sku, is_before_tax=is_before_tax)
+    if changes.is_discount_before_tax and drafts.can_mark_down(draft):
+        _check_discount(draft, amount_minor, drafts.get_goods_minor(draft, sku, is_before_tax=True))
+        return drafts.discount_goods(draft, amount_minor, changes.reason.strip(), sku, is_before_tax=True)
     _check_discount(draft, amount_minor, drafts.get_max_discount_minor(draft, sku))
     return drafts.add_discount(draft, amount_minor, changes.reason.strip(), sku)
 

@@ -113,8 +113,10 @@ def _count_quantities(removed: RemovedGoods, event: OrderEvent, before: OrderSta
 
 
 def _count_returns(removed: RemovedGoods, event: OrderEvent, before: OrderState, after: OrderState) -> None:
+    # A guest who has paid in full gains nothing by a false receipt: they could collect the goods and bring them back.
+    is_paid = before.balance_due_minor <= 0
     goods = [
-        (old.quoted["sku"], new.returning - old.returning, ready)
+        (old.quoted["sku"], new.returning - old.returning, min(ready, old.in_transit) if is_paid else ready)
         for old, new, ready in zip(before.lines, after.lines, uncollected.list_quantities(before), strict=False)
         if not is_deposit(old.quoted)
     ]

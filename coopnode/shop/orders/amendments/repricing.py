@@ -7,8 +7,8 @@ and it is that price which counts toward free shipping.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from decimal import Decimal
 from fractions import Fraction
@@ -20,7 +20,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.node.catalog.shipping_terms import ShippingTerms
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import PRICE_PLACES, Quantity, decode_decimal, encode_decimal, round_to_places
@@ -53,9 +53,10 @@ from coopnode.shop.orders.amendments import drafts, removals
 from coopnode.shop.orders.amendments.removals import Quantities, RemovedGoods
 from coopnode.shop.orders.amendments.removals import get_quantities as get_quantities  # re-exported
 from coopnode.shop.orders.debt_controls import DebtControlError
+from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.quotes import QuoteDraft, convert_line, is_physical, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
-from coopnode.shop.payments.status import is_awaiting_payment
+from coopnode.shop.payments.status import is_awaiting_payment, is_entered_by_seller
 from coopnode.shop.taxes.held_orders import require_tax
 
 MAX_PROPOSALS = 20
@@ -166,6 +167,52 @@ def _require_current_prices(order: OrderState, draft: OrderState, quote: QuoteDr
                     title=line["title"],
                 )
             )
+
+
+@contextmanager
+def checking_prices(mailbox: MessageBox, thread_id: bytes) -> Iterator[None]:
+    """Raise DebtControlError after a block in which staff have given a discount by reducing an order that they entered.
+
+    A seller's reduction keeps quantity prices and codes, so entering 50 and canceling 49 would sell one at the price
+    of 50. Paid orders are left alone, since their refund needs a manager. The caller must roll the block back.
+    """
+    before = None if is_permitted(Permission.CUSTOMER_PRICES_WRITE) else _load_order(mailbox, thread_id)
+    yield
+    if before is None or not is_entered_by_seller(before) or not before.number or before.balance_due_minor <= 0:
+        return
+    after = _load_order(mailbox, thread_id) or before
+    if after.total.total_minor < before.total.total_minor and _keeps_unearned_price(mailbox, before, after):
+        raise DebtControlError(
+            Message(
+                "The rest of this order is too small for its quantity price or discount code. "
+                "Ask a manager, or cancel the order and enter a new one."
+            )
+        )
+
+
+def _load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState | None:
+    return reduce_thread(load_thread(mailbox.tx, thread_id))
+
+
+def _keeps_unearned_price(mailbox: MessageBox, before: OrderState, after: OrderState) -> bool:
+    """Return whether the goods that remain would cost more in a new order because there are fewer of them."""
+    old = _sum_kept(before)
+    new = _sum_kept(after)
+    for number, line in enumerate(before.lines):
+        sku = line.quoted["sku"]
+        if not is_deposit(line.quoted) and _is_within_tolerance(before, number, new[sku]):
+            new[sku] = old[sku]  # a final weight
+    if new == old or not any(new.values()):
+        return False
+    if _find_unearned_code(mailbox, after, new) and not _find_unearned_code(mailbox, before, old):
+        return True
+    repriced = _reprice(mailbox, after, old, new, can_raise=True)
+    return drafts.get_goods_minor(repriced) > drafts.get_goods_minor(after)
+
+
+def _sum_kept(order: OrderState) -> dict[str, Quantity]:
+    goods = (line for line in order.lines if not is_deposit(line.quoted))
+    return sum_by_sku((line.quoted["sku"], line.supplied - line.returned) for line in goods)
 
 
 def _costs_more_to_ship(mailbox: MessageBox, order: OrderState, increases: Quantities) -> bool:

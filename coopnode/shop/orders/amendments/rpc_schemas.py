@@ -24,6 +24,8 @@ class OrderChanges(Struct, kw_only=True):
     """Gross or net, like the current fee."""
     discount_minor: int = 0
     """Including tax. What the goods cannot absorb is taken off the shipping fee."""
+    is_discount_before_tax: bool = False
+    """Take `discount_minor` off the goods' own prices instead, so that net goods also bear less tax."""
     discount_bp: int = 0
     """A share of the price of the goods, instead of `discount_minor`."""
     discount_sku: str = ""

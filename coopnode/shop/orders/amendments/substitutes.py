@@ -66,6 +66,14 @@ def find_missing(order: OrderState) -> dict[int, Quantity]:
     return missing
 
 
+def preview_declined(order: OrderState) -> OrderState:
+    """Return an order without its missing goods, as it is delivered unless the buyer accepts their substitute."""
+    if not (missing := find_missing(order)):
+        return order
+    lines = [[number, encode_decimal(quantity)] for number, quantity in missing.items()]
+    return reducer.validate_event(order, OrderSide.SELLER, {"event": OrderEventKind.CANCEL.value, "lines": lines})
+
+
 def build_next_event(mailbox: MessageBox, order: OrderState) -> EventBody | None:
     """Return the event that renews an interrupted offer, or takes out missing goods once their offer has ended."""
     if order.pending_amendment is not None or not (missing := find_missing(order)):

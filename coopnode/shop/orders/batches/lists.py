@@ -195,7 +195,7 @@ def _iter_stops(
         stop = _build_stop(tx, catalog, row, order)
         if not stop.goods and not substitutes.is_offer_pending(order):
             continue
-        payable = (order.is_collected and find_joint_payment(tx, context, order)) or order
+        payable = (order.is_collected and find_joint_payment(tx, context, order)) or substitutes.preview_declined(order)
         # A joint payment is collected once, and where the buyer is met: not where a carrier loads the goods.
         if not is_settled_separately(payable) and not loading.get_carrier_id(order) and payable.quote_id not in charged:
             charged.add(payable.quote_id)

@@ -22,7 +22,8 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.issuing import explain_skipped_invoice
 from coopnode.shop.invoices.settings import load_invoice_settings
-from coopnode.shop.orders import loading, reservations, sending
+from coopnode.shop.orders import loading, reservations, sending, uncollected
+from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.orders.batches import rpc_schemas as schemas
 from coopnode.shop.orders.batches.lists import iter_demand, iter_orders
 from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkOrder, BulkResult, BulkStep
@@ -98,7 +99,8 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
     available = parse_quantity_input(str(request.available))
     rows = select_sales(tx, context, request, [OrderStatus.ORDERED, OrderStatus.ACCEPTED], MAX_BULK_ORDERS)
     orders = list(iter_orders(tx, sorted(rows, key=lambda row: not row.number)))  # Promises come first.
-    if not any(line.quoted["sku"] == request.sku for _row, order in orders for line in order.lines):
+    packed = _list_packed(tx, context, request)
+    if not packed and not any(line.quoted["sku"] == request.sku for _row, order in orders for line in order.lines):
         raise InvalidInputError("No open order needs '{sku}'. Check the pick list.", sku=truncate_input(request.sku))
     terms = SellerTerms(tx, context, context.member_id)
     listing = terms.get_listing(request.sku)
@@ -125,7 +127,28 @@ def report_shortage(tx: Transaction, context: NodeContext, request: schemas.Repo
             sold_milli = reservations.sum_unpacked_milli(tx, [request.sku])[request.sku]
             change = StockChange(request.sku, int((available - left) * 1_000), sold_milli=sold_milli)
         change_stock(tx, context, ChangeStock([change]))
+    if packed:
+        notice = i18n.Message(
+            "These orders are ready for pickup and keep the product: {numbers}. Open one to take it out.",
+            numbers=", ".join(packed),
+        )
+        result.warning = i18n.join_sentences(filter(None, (result.warning, notice)))
     return result
+
+
+def _list_packed(tx: Transaction, context: NodeContext, request: schemas.ReportShortage) -> list[str]:
+    """Return the numbers of the orders whose share of a product is set aside for pickup."""
+    rows = select_sales(
+        tx, context, request, [OrderStatus.ACCEPTED, OrderStatus.SHIPPED], MAX_BULK_ORDERS, truncate=True
+    )
+    numbers = []
+    for row, order in iter_orders(tx, rows):
+        is_unweighed = find_ready_notice(order) is not None
+        for line, quantity in zip(order.lines, uncollected.list_quantities(order), strict=True):
+            if line.quoted["sku"] == request.sku and (quantity or (is_unweighed and line.unfulfilled)):
+                numbers.append(row.number)
+                break
+    return numbers
 
 
 def _check_substitute(terms: SellerTerms, request: schemas.ReportShortage) -> None:

@@ -22,6 +22,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import (
     automatic_texts,
+    customer_accounts,
     debt_controls,
     descriptions,
     handlers,
@@ -148,7 +149,21 @@ def _accept(sale: BulkSale, **fields: object) -> None:
         raise InvalidInputError("It is not waiting to be accepted. Status: {label}.", label=_get_label(sale.order))
     if sale.order.exemption_category:
         raise InvalidInputError("No tax is charged on it. Open the order to check the exemption first.")
+    if _lacks_credit(sale):
+        raise InvalidInputError("The customer has too little credit. Open the order to accept it anyway.")
     sale.send(OrderEventKind.ACCEPT, **fields)
+
+
+def _lacks_credit(sale: BulkSale) -> bool:
+    """Return whether accepting a waiting order would lend more than the seller has agreed to."""
+    order = sale.order
+    if order.balance_due_minor <= 0:
+        return False
+    if seller_automation.is_credit_to_suspended_member(sale.context, order):
+        return True
+    accounts = customer_accounts.get_accounts(sale.tx)
+    mailbox = MessageBox(sale.tx, sale.context)
+    return payment_status.is_on_account(order) and not accounts.grant_credit(mailbox, sale.thread_id, order)
 
 
 def _ship(sale: BulkSale) -> None:

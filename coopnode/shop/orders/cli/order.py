@@ -474,7 +474,10 @@ def _print_empties(receipt: rpc_schemas.EmptiesReceipt) -> None:
         output.print_line(f"Took back {row.quantity} on order {row.number}.{note}")
     if receipt.credited.minor:
         output.print_line(f"Credited, not paid out: {receipt.credited.text}.")
-    if receipt.refund.minor and receipt.refund_by:
+    if receipt.refund.minor < 0:
+        amount = format_minor(-receipt.refund.minor, receipt.refund.currency)
+        output.print_line(f"Put {amount} back ({receipt.refund_by}). The correction is recorded.")
+    elif receipt.refund.minor and receipt.refund_by:
         output.print_line(f"Pay out {receipt.refund.text} ({receipt.refund_by}). The refund is recorded.")
     elif receipt.refund.minor:
         output.print_line(f"To be refunded: {receipt.refund.text}. Record it with `coopnode order refund`.")
@@ -484,5 +487,6 @@ add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
 add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
 add_operation(order, rpc_schemas.HonorPrice, print_order, "3f9a1c2e 24.50", broadcast=True)
 add_operation(order, rpc_schemas.ReceiveEmpties, _print_empties, "juice 6 --refund-by cash", broadcast=True)
+order.commands["receive-empties"].ignore_unknown_options = True  # -2 is a quantity
 add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)
 add_operation(order, rpc_schemas.WriteOffOrder, print_order, "2027-00012 --date 2027-12-31", broadcast=True)

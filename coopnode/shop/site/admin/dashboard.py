@@ -37,7 +37,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.hooks import MemberTask
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.database import is_storage_failure
-from coopnode.protocol.durations import to_month
+from coopnode.protocol.durations import add_months, to_month
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.shop.governance.admin import joining
@@ -200,6 +200,8 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
             amendments = iter_pending_amendments(tx, GovernanceView(tx, context), poll, member_id)
             count = sum(amendment.can_endorse for amendment in amendments)
             yield MemberTask(_("Amendments to “{title}”", title=title), count, f"{path}#amendments", "governance:vote")
+        if poll.is_refusable_by(member_id, context.env.now_ms()) and poll.proposal.member_id != member_id:
+            yield MemberTask(_("You are named as the payee in “{title}”", title=title), 1, path, "governance:vote")
         is_nominated = member_id in list_candidates(poll.effect) and context.env.now_ms() < poll.closes_at_ms
         if is_nominated and member_id not in dict(poll.revisions.responses):
             text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
@@ -217,7 +219,7 @@ def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[Memb
     coop_books = books.CoopBooks(tx, context)
     month = to_month(context.env.now_ms())
     for _index in range(MAX_STATEMENT_MONTHS):
-        month -= 89 if month % 100 == 1 else 1  # YYYYMM
+        month = add_months(month, -1)
         run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month), coop_books)
         run = billing_statements.select_due(context, run)
         period = format_month(month)

@@ -29,8 +29,9 @@ _AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
 _USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
 _USER_LOCKED_OUT = flash(
     "user_locked_out",
-    "The user is locked out. Check what they set up or knew: discount codes, feeds, tokens, webhooks, proxies "
-    "and your calendar link stay valid until you change them. Members whom they invited stay in goal rooms.",
+    "The user is locked out. Check what they set up or knew: discount codes, feeds, tokens, webhooks, proxies, "
+    "standing orders, logins to hosted shops and your calendar link stay valid until you change them. Members whom "
+    "they invited stay in goal rooms.",
 )
 
 

@@ -114,8 +114,8 @@ add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manage
 add_operation(
     user,
     rpc_schemas.RemoveUser,
-    "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, licenses, invoice notes and proxies "
-    "of theirs stay, as do members whom they invited to goal rooms: see "
-    "`coopnode user audit --user {result.username}`.",
+    "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, licenses, invoice details, "
+    "standing orders, proxies and logins to hosted shops of theirs stay, as do members whom they invited to goal "
+    "rooms: see `coopnode user audit --user {result.username}`.",
     "ben",
 )
