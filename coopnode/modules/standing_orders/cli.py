@@ -72,7 +72,7 @@ def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> Non
             items = ", ".join(
                 f"{format_with_unit(item.quantity, item.unit_label or 'x')} {item.title}" for item in part.items
             )
-            total = part.current_total.text if part.current_total else "not available as ordered"
+            total = part.current_total.text if part.current_total and part.is_complete else "not available as ordered"
             consent = " (higher than agreed: see `coopnode standing-order accept-prices`)" if part.needs_consent else ""
             output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())
             if part.is_awaiting_approval:

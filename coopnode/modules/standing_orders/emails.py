@@ -1,4 +1,4 @@
-"""Notices about standing orders. Like order updates, they name no products."""
+"""Notices about standing orders. They name only the products that are missing."""
 
 from __future__ import annotations
 
@@ -80,6 +80,13 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
             name=CatalogReader(tx, context).get_member_name(context.member_id),
         )
         return
+    if kind is NoticeKind.REDUCED:
+        yield _("Part of your standing order is out of stock")
+        yield _(
+            "You get less or none of: {titles}. Check the new total and shipping fee in your order.",
+            titles=", ".join(standing.short_titles),
+        )
+        return
     view = views.build_view(tx, context, standing)
     ordered = [part for part in view.parts if not part.is_already_ordered and (part.late_order_ms or not part.holiday)]
     needs_consent = any(part.needs_consent for part in ordered)
@@ -124,12 +131,14 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
         elif current and part.is_day_available:
             details = ", ".join(filter(None, (current, i18n.format_day(part.delivery_date))))
             yield _("{label}: {value}", label=part.member_name, value=details)
-        if not current or not part.is_day_available:
+        for item in part.items:
+            if not item.is_available:
+                yield _("{label}: {value}", label=item.title, value=_("not available as ordered"))
+        if part.is_reduced and part.is_day_available:
+            yield _("Items that are out of stock when it is ordered will be left out.")
+        elif not part.is_complete or not part.is_day_available:
             yield _(
                 "{name} may not be able to supply it as usual. If so, you will be asked first.", name=part.member_name
             )
-            for item in part.items:
-                if not item.is_available and not part.is_route:
-                    yield _("{label}: {value}", label=item.title, value=_("not available as ordered"))
     if needs_consent:
         yield _("Nothing is ordered at a higher price until you agree.")

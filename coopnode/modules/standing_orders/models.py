@@ -30,7 +30,7 @@ ORDER_MINUTE = 6 * 60
 NOTICE_LEAD_MS = 48 * HOUR_MS
 """How long before an order its notice is sent."""
 MIN_NOTICE_MS = 12 * HOUR_MS
-"""How long the order waits after a notice that was late."""
+"""How long the order waits after a notice that was late, unless it would miss a cut-off."""
 REOPENING_DELAY_MS = HOUR_MS
 """How long after a seller's holiday a postponed order leaves, in case the seller's clock is behind."""
 MAX_HISTORY = 12
@@ -43,6 +43,8 @@ class NoticeKind(StrEnum):
 
     UPCOMING = "upcoming"
     PAUSED = "paused"
+    REDUCED = "reduced"
+    """An order has left without what was out of stock."""
     RESTORED = "restored"
     UNCONFIRMED = "unconfirmed"
     """An order from this node's own member waits, because it may have been placed before a restore."""
@@ -101,6 +103,8 @@ class StandingOrder(Struct, kw_only=True):
     partly_ordered_dates: list[date] = []
     """The latest dates that left out a closed seller. Not an `Outcome`, which older versions could not decode."""
     postponed: list[PostponedOrder] = []
+    short_titles: list[str] = []
+    """The products of which the last reduced order had less or none."""
 
     @property
     def interval(self) -> timedelta:

@@ -70,7 +70,7 @@ def preview_standing_order(
     """Return what `create_standing_order` would create, or None if that exists. Raises NodeError."""
     checkout_id = _find_checkout(tx, request.order, user_id)
     standing = _build(tx, context, checkout_id, request, user_id)
-    return None if models.is_repeated(tx, checkout_id) else views.build_view(tx, context, standing)
+    return None if _find_existing(tx, context, checkout_id, standing.owner) else views.build_view(tx, context, standing)
 
 
 def repeat_checkout(
@@ -78,13 +78,28 @@ def repeat_checkout(
 ) -> schemas.StandingOrderView:
     """Repeat one of a user's checkouts, unless it already has a standing order. Raises NodeError."""
     standing = _build(tx, context, checkout_id, request, user_id)
-    if (row := tx.table(StandingOrderTable).get(standing.standing_id)) is not None:  # such as a double click
-        return views.build_view(tx, context, models.decode_standing_order(row))
+    if existing := _find_existing(tx, context, checkout_id, standing.owner):
+        return views.build_view(tx, context, existing)
     check_can_create(tx, standing.owner.account_id, request.interval_weeks)
     if request.prices and request.prices == views.build_view(tx, context, standing).prices:
         _set_limits(tx, context, standing, can_raise=True)
     _save(tx, context, standing)
     return views.build_view(tx, context, standing)
+
+
+def _find_existing(
+    tx: Transaction, context: NodeContext, checkout_id: bytes, owner: StandingOrderOwner
+) -> StandingOrder | None:
+    """Return the standing order that was made from a checkout, or that has placed it."""
+    table = tx.table(StandingOrderTable)
+    if row := table.get(models.get_standing_id(checkout_id)):
+        return models.decode_standing_order(row)
+    thread_ids = {order.thread_id for order in tx.table(OrderTable).list_by_cart(checkout_id)}
+    for standing in map(models.decode_standing_order, table.list_by_account(owner.account_id)):
+        placed = ((draft, day) for day, _outcome in standing.history for draft in standing.drafts)
+        if any(models.get_thread_id(context, standing, draft, day) in thread_ids for draft, day in placed):
+            return standing
+    return None
 
 
 def check_can_create(tx: Transaction, account_id: int, interval_weeks: int) -> None:

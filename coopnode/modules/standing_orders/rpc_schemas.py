@@ -10,10 +10,10 @@ from coopnode.common.i18n import Message
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.holidays import ShopHoliday
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.schemas import PostalAddress
-from coopnode.shop.shipping.holidays import ShopHoliday
 
 INTERVALS_WEEKS = (1, 2, 3, 4, 6, 8, 12)
 
@@ -55,10 +55,17 @@ class StandingPartView(Struct, kw_only=True):
     """0 if there is none."""
     agreed_total: PriceSchema | None
     current_total: PriceSchema | None
-    """None if the part cannot be ordered as it stands."""
+    """Including what is out of stock. None if the part cannot be ordered for another reason."""
+    is_reduced: bool
+    """Whether it would be ordered without what is out of stock."""
     needs_consent: bool
     is_awaiting_approval: bool
     """Whether the last order from this seller is not placed, because the buyer has yet to approve a change."""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all of it can be ordered."""
+        return self.current_total is not None and all(item.is_available for item in self.items)
 
 
 class StandingOrderView(Struct, kw_only=True):

@@ -34,6 +34,10 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import repeat, report_progress
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.tables.jobs import JobRow
+from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.messaging.messages import decode_direct_message
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import sum_by_sku
 from coopnode.shop.buyers import order_history
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import checkout
@@ -126,9 +130,23 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
         else:
             break
     if not standing.order_at_ms and now_ms >= standing.scheduled_ms - models.NOTICE_LEAD_MS:
-        standing.order_at_ms = max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS)
+        standing.order_at_ms = max(standing.scheduled_ms, _get_end_of_notice_ms(tx, context, standing))
         models.queue_notice(tx, context, standing, NoticeKind.UPCOMING)
     models.save_standing_order(tx, context, standing)
+
+
+def _get_end_of_notice_ms(tx: Transaction, context: NodeContext, standing: StandingOrder) -> int:
+    """Return until when an order waits after a notice sent now: at most halfway to a seller's cut-off."""
+    now_ms = context.env.now_ms()
+    day = standing.get_latest_due_date(now_ms)
+    wait_ms = models.MIN_NOTICE_MS
+    for draft in standing.drafts:
+        schedule = views.find_schedule(tx, context, draft)
+        if schedule and (wanted := standing.get_delivery_date(draft, day, schedule)):
+            left_ms = schedule.get_cutoff_ms(date.fromisoformat(wanted)) - now_ms
+            if left_ms > 0:
+                wait_ms = min(wait_ms, left_ms // 2)
+    return now_ms + wait_ms
 
 
 def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes, problem: Message) -> None:
@@ -205,14 +223,30 @@ def _may_be_forgotten(tx: Transaction, context: NodeContext, standing: StandingO
 
 def _prepare_draft(
     tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
-) -> SellerOrderDraft:
-    """Return a draft for the next date. One that may be forgotten gets a limit that no quote meets, and waits."""
-    limit = draft.price_limit
+) -> tuple[SellerOrderDraft, list[str]]:
+    """Return a draft for the next date, and the titles of what is short.
+
+    One that may be forgotten gets a limit that no quote meets, and waits.
+    """
     subject = models.get_thread_subject(context, standing, draft, standing.next_date)
+    short_titles: list[str] = []
+    if sent_items := _find_sent_items(tx, context, models.get_thread_id(context, standing, draft, standing.next_date)):
+        draft = replace(draft, items=sent_items)  # They depended on the stock at that time.
+    else:
+        draft, short_titles = views.fit_to_stock(tx, context, standing, draft)
+    limit = draft.price_limit
     if limit and _may_be_forgotten(tx, context, standing, draft):
         limit = replace(limit, max_total_minor=-1)
     day = standing.get_delivery_date(draft, standing.next_date, views.find_schedule(tx, context, draft))
-    return replace(draft, price_limit=limit, delivery_date=day, thread_subject=subject)
+    return replace(draft, price_limit=limit, delivery_date=day, thread_subject=subject), short_titles
+
+
+def _find_sent_items(tx: Transaction, context: NodeContext, thread_id: bytes) -> tuple[tuple[str, Quantity], ...]:
+    """Return what this node requested before it forgot an order that the seller has returned."""
+    for message in map(decode_direct_message, tx.messages.list_thread(thread_id)):
+        if message.member_id == context.member_id and message.body.get("event") == OrderEventKind.REQUEST_QUOTE:
+            return tuple(sum_by_sku(message.body["items"]).items())
+    return ()
 
 
 def _list_open_drafts(tx: Transaction, context: NodeContext, standing: StandingOrder) -> list[SellerOrderDraft]:
@@ -252,7 +286,9 @@ def _order_postponed(tx: Transaction, context: NodeContext, standing: StandingOr
             else:
                 standing.mark_left_out(part.day)
         elif drafts:
-            _order(tx, context, msgspec.structs.replace(standing, next_date=part.day), drafts, was_sent=False)
+            past = msgspec.structs.replace(standing, next_date=part.day)
+            _order(tx, context, past, drafts, was_sent=False)
+            standing.short_titles = past.short_titles
 
 
 def _order(
@@ -263,7 +299,11 @@ def _order(
     owner = standing.owner
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
         models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
-    drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in parts)
+    prepared = [_prepare_draft(tx, context, standing, draft) for draft in parts]
+    drafts = tuple(draft for draft, _titles in prepared)
+    if short_titles := [title for _draft, titles in prepared for title in titles]:
+        standing.short_titles = short_titles
+        models.queue_notice(tx, context, standing, NoticeKind.REDUCED)
     customer = msgspec.to_builtins(standing.customer)
     fields = standing.request_fields
     if owner == MEMBER:

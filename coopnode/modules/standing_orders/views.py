@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import date
 
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.standing_orders import models
 from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
 from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
+from coopnode.node.catalog.holidays import ShopHoliday
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.catalog.unit_prices import describe_sale_unit
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.cart import estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.estimate import SellerEstimate
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.shipping.holidays import ShopHoliday
 from coopnode.shop.shipping.order_days import get_delivery_day
 from coopnode.shop.shipping.schedules import DeliverySchedule
 
@@ -33,9 +36,7 @@ def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -
     """Return a standing order with what its next order would cost."""
     day = standing.get_latest_due_date(context.env.now_ms())
     company = tx.table(CompanyTable).get(standing.owner.account_id)
-    company_id = None if company is None else company.customer_id
-    customer_id = context.member_id if standing.owner == MEMBER else company_id
-    parts = [_build_part(tx, context, standing, draft, day, customer_id) for draft in standing.drafts]
+    parts = [_build_part(tx, context, standing, draft, day) for draft in standing.drafts]
     user = tx.table(BuyerUserTable).get(standing.owner.user_id) if company else None
     return StandingOrderView(
         id=standing.standing_id.hex(),
@@ -124,12 +125,7 @@ def find_late_order_ms(
 
 
 def _build_part(
-    tx: Transaction,
-    context: NodeContext,
-    standing: StandingOrder,
-    draft: SellerOrderDraft,
-    day: date,
-    customer_id: bytes | None,
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date
 ) -> StandingPartView:
     limit = draft.price_limit
     schedule = find_schedule(tx, context, draft)
@@ -139,7 +135,7 @@ def _build_part(
         items = [StandingItemView(sku, sku, quantity, True) for sku, quantity in draft.items]
         current = agreed
     else:
-        items, current = _estimate(tx, context, standing, draft, customer_id)
+        items, current = _estimate(tx, context, standing, draft)
     wanted = standing.get_delivery_date(draft, day, schedule)
     order_at_ms = max(standing.order_at_ms, standing.get_order_time_ms(day))  # a late notice postpones the order
     holiday = find_holiday(tx, context, standing, draft, day, order_at_ms)
@@ -162,6 +158,7 @@ def _build_part(
         postponed_until_ms=next((part.order_at_ms for part in standing.postponed if part.seller == draft.seller), None),
         agreed_total=agreed,
         current_total=current,
+        is_reduced=not all(item.is_available for item in items) and bool(fit_to_stock(tx, context, standing, draft)[1]),
         needs_consent=current is not None
         and (current.currency != limit.currency or current.minor > limit.max_total_minor),
         is_awaiting_approval=_is_awaiting_approval(tx, context, standing, draft),
@@ -178,31 +175,71 @@ def _is_awaiting_approval(
     return row is not None and row.status == OrderStatus.QUOTED
 
 
+def fit_to_stock(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
+) -> tuple[SellerOrderDraft, list[str]]:
+    """Return a draft without what is out of stock, and the titles of the products that it has less of.
+
+    The draft stays as it is, and so waits for the buyer, if the rest cannot be delivered or a price has risen.
+    """
+    limit = draft.price_limit
+    if limit is None or draft.stops:
+        return draft, []
+    items, total = _estimate(tx, context, standing, draft)
+    short_titles = [item.title for item in items if not item.is_available]
+    if not short_titles or total is None or total.currency != limit.currency or total.minor > limit.max_total_minor:
+        return draft, []
+    (rest,) = _estimate_cart(tx, context, standing, draft, ignore_stock=False)
+    if not _can_deliver(rest, draft) or rest.total.total_minor > limit.max_total_minor:
+        return draft, []
+    in_stock = tuple((line.item.sku, decode_decimal(line.quoted["quantity"])) for line in rest.lines if line.quoted)
+    limit = replace(limit, max_total_minor=rest.total.total_minor)
+    return replace(draft, items=in_stock, price_limit=limit), short_titles
+
+
 def _estimate(
-    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, customer_id: bytes | None
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
 ) -> tuple[list[StandingItemView], PriceSchema | None]:
-    """Return a draft's items, and its total if all of them and its shipping method are available."""
-    method = "" if draft.price_limit is None else draft.price_limit.shipping_method
+    """Return a draft's items, and their total if only stock is missing to order them by the draft's shipping method."""
+    parts = _estimate_cart(tx, context, standing, draft, ignore_stock=False)
+    items = []
+    for line in (line for part in parts for line in part.lines):
+        title = (line.listing or {}).get("title", line.item.sku)
+        unit_label = describe_sale_unit(line.listing or {})
+        items.append(
+            StandingItemView(line.item.sku, title, line.item.quantity, not line.unavailable_reason, unit_label)
+        )
+    if not all(item.is_available for item in items):
+        parts = _estimate_cart(tx, context, standing, draft, ignore_stock=True)
+    first, *others = parts
+    if others or any(line.unavailable_reason for line in first.lines) or not _can_deliver(first, draft):
+        return items, None
+    return items, PriceSchema.from_minor(first.total.total_minor, first.currency)
+
+
+def _estimate_cart(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, *, ignore_stock: bool
+) -> tuple[SellerEstimate, ...]:
+    company = tx.table(CompanyTable).get(standing.owner.account_id)
+    company_id = None if company is None else company.customer_id
     cart = ShoppingCart(
         tuple(CartItem(draft.seller, *item) for item in draft.items),
-        {draft.seller: method},
+        {draft.seller: _get_method_name(draft)},
         discount_keys={draft.seller: draft.discount_key},
     )
     address = standing.customer.shipping_address
     destination = standing.request_fields | (
         {"postcode": address.postcode, "region": address.region} if address else {}
     )
-    first, *others = estimate.estimate_cart(
-        tx, context, cart, destination, customer_id=customer_id, ignore_holidays=True
+    customer_id = context.member_id if standing.owner == MEMBER else company_id
+    return estimate.estimate_cart(
+        tx, context, cart, destination, customer_id=customer_id, ignore_holidays=True, ignore_stock=ignore_stock
     )
-    items = []
-    for line in (line for part in (first, *others) for line in part.lines):
-        title = (line.listing or {}).get("title", line.item.sku)
-        unit_label = describe_sale_unit(line.listing or {})
-        items.append(
-            StandingItemView(line.item.sku, title, line.item.quantity, not line.unavailable_reason, unit_label)
-        )
-    is_complete = not others and all(item.is_available for item in items) and first.can_be_ordered
-    if not is_complete or method not in ("", first.shipping_methods[first.method_index]["name"]):
-        return items, None
-    return items, PriceSchema.from_minor(first.total.total_minor, first.currency)
+
+
+def _can_deliver(part: SellerEstimate, draft: SellerOrderDraft) -> bool:
+    return part.can_be_ordered and _get_method_name(draft) in ("", part.shipping_methods[part.method_index]["name"])
+
+
+def _get_method_name(draft: SellerOrderDraft) -> str:
+    return "" if draft.price_limit is None else draft.price_limit.shipping_method

@@ -171,6 +171,62 @@ def test_notice_names_the_product_that_has_sold_out(site: Site) -> None:
     assert ": not available as ordered" in text
 
 
+def start_with_flour_and_salt(site: Site) -> None:
+    """Agree to two bags of flour at 2.50 and three of salt at 1.00."""
+    site.start_as_consumer()
+    site.edit(quantities=[(site.shop.net["anna"].member_id.hex(), "salt", 3)])
+    site.change("accept_prices", site.view().prices)
+
+
+@pytest.mark.parametrize(("salt_milli", "total_minor"), [(0, 500), (1_000, 600)])
+def test_shortage_does_not_hold_up_the_other_goods(site: Site, salt_milli: int, total_minor: int) -> None:
+    start_with_flour_and_salt(site)
+    site.shop.net.run_operation("anna", rpc(SetStock), sku="salt", quantity_milli=salt_milli)
+    ((_, _, notice),) = site.run_at("2027-03-27 04:00Z")
+    assert (
+        "Salt: not available as ordered\n\nItems that are out of stock when it is ordered will be left out." in notice
+    )
+    ((_, subject, text),) = site.run_at("2027-03-29 04:00Z")
+    assert (subject, "less or none of: Salt." in text) == ("Part of your standing order is out of stock", True)
+    site.shop.net.run_operation("anna", rpc(SetStock), sku="salt", quantity_milli=9_000)
+    site.run_at("2027-04-03 04:00Z")
+    assert site.run_at("2027-04-05 04:00Z") == []
+    assert site.list_sales() == [FIRST, ("accepted", total_minor, "2027-03-30"), ("accepted", 800, "2027-04-06")]
+
+
+def test_shortage_leaves_no_room_for_a_higher_price(site: Site) -> None:
+    start_with_flour_and_salt(site)
+    site.shop.net.run_operation("anna", rpc(SetStock), sku="salt", quantity_milli=0)
+    site.shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
+    ((_, _, text),) = site.run_at("2027-03-27 04:00Z")
+    assert "€9.00 instead of €8.00" in text
+    assert (site.run_at("2027-03-29 04:00Z"), site.list_sales()) == ([], [FIRST, ("quoted", 600, "")])
+
+
+def test_reduced_order_is_recognized_after_a_restore(site: Site) -> None:
+    net = site.shop.net
+    start_with_flour_and_salt(site)
+    site.run_at("2027-03-27 04:00Z")
+    net.back_up("bert", "backup")
+    net.start("bert")
+    net.connect("bert", "anna")
+    net.run_operation("anna", rpc(SetStock), sku="salt", quantity_milli=0)
+    site.run_at("2027-03-29 04:00Z")
+    site.shop.post.run_maintenance("bert")
+    net.run_operation("anna", rpc(SetStock), sku="salt", quantity_milli=9_000)
+    net.publish_listings("bert", {"jam": "Jam"})
+    net.deliver_all()
+    net.stop("bert")
+    net.restore("bert", "backup")
+    net.start("bert")
+    net.connect("bert", "anna")
+    site.shop.post.publish_contacts("bert")
+    site.shop.post.run_maintenance("anna")
+    site.shop.post.deliver_all()
+    site.run_at("2027-03-29 05:10Z")
+    assert (site.list_sales(), site.view().history) == ([FIRST, SECOND], [("2027-03-29", "ordered")])
+
+
 def test_clock_that_was_a_year_ahead_for_a_while_loses_no_date(site: Site) -> None:
     site.start_as_consumer()
     site.run_at("2028-03-22 10:00Z")
@@ -183,13 +239,21 @@ def test_clock_that_was_a_year_ahead_for_a_while_loses_no_date(site: Site) -> No
 def test_node_that_was_off_gives_notice_and_orders_only_the_latest_date(site: Site) -> None:
     site.start_as_consumer()
     site.run_at("2027-03-27 04:00Z")
-    ((_, _, text),) = site.run_at("2027-04-05 04:30Z")
+    ((_, _, text),) = site.run_at("2027-04-05 16:30Z")
     assert "missed earlier dates" in text
-    site.run_at("2027-04-05 16:29Z")
+    site.run_at("2027-04-06 04:29Z")
     assert site.list_sales() == [FIRST]
-    site.run_at("2027-04-05 16:30Z")
+    site.run_at("2027-04-06 04:30Z")
     assert site.list_sales() == [FIRST, ("quoted", 500, "")], "Tuesday's cut-off has passed, so the buyer is asked"
     assert site.view().history == [("2027-04-05", "ordered"), ("2027-03-29", "missed")]
+
+
+def test_late_notice_does_not_make_an_order_miss_the_cutoff(site: Site) -> None:
+    site.start_as_consumer()
+    ((_, _, text),) = site.run_at("2027-03-29 08:00Z")
+    assert "29 Mar 2027, 14:00 CEST" in text, "halfway to the cut-off at 18:00"
+    site.run_at("2027-03-29 12:00Z")
+    assert site.list_sales() == [FIRST, SECOND]
 
 
 def test_order_waits_for_a_seller_who_is_off(site: Site) -> None:
@@ -387,6 +451,7 @@ def test_member_manages_one_on_the_command_line(site: Site) -> None:
     prefix = run("create", order[:8], "--weeks", "2").split()[0]
     assert "3 x Flour 1 kg; 7.50 EUR (higher than agreed" in run("edit", prefix, "flour=3")
     assert "higher than agreed" not in run("accept-prices", prefix)
+    assert "not available as ordered" in run("edit", prefix, "flour=900")
     assert "paused" in run("pause", prefix)
     assert "No standing orders" in run("end", prefix)
 
@@ -557,3 +622,13 @@ def test_only_declining_the_first_request_pauses(site: Site, email: str, status:
     site.run_at("2027-03-29 06:00Z")
     company.decide(email, replace(first, number=2), status)
     assert (site.view().is_paused, site.list_sales()) == (False, [])
+
+
+def test_repeating_an_order_of_a_standing_order_does_not_double_it(site: Site) -> None:
+    site.start_as_consumer()
+    site.run_at("2027-03-27 04:00Z")
+    site.run_at("2027-03-29 04:00Z")
+    _first, placed = site.shop.list_orders("anna", sort="date")["orders"]
+    site.repeat(placed["id"])
+    listed = site.company.call(operations.list_standing_orders, ListStandingOrders(), site.user_id)
+    assert len(listed.standing_orders) == 1
