@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import datetime, tzinfo
 from typing import Any
 
 import msgspec
@@ -243,8 +243,9 @@ def list_approval_reasons(
     budget_minor = tx.table(CompanyTable).list_cost_centers(company.account_id).get(cost_center)
     own_minor = center_minor = 0
     if user.monthly_limit_minor is not None or budget_minor is not None:
-        month = spend.get_month(context.env.now_ms() if changed is None else changed.decided_at_ms)
-        for purchase, spent_minor in _iter_month_spend(tx, company, month):
+        zone = context.config.zone
+        month = spend.get_month(context.env.now_ms() if changed is None else changed.decided_at_ms, zone)
+        for purchase, spent_minor in _iter_month_spend(tx, company, month, zone):
             if changed is not None and purchase.number == changed.number:
                 continue
             own_minor += spent_minor if purchase.requester == user.email else 0
@@ -430,11 +431,13 @@ def _notify_requester(tx: Transaction, context: NodeContext, purchase: PurchaseR
             notifications.queue_email(tx, context, user, subject, text, f"{ORDERS_PATH}/{purchase.number}")
 
 
-def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Iterator[tuple[PurchaseRow, int]]:
-    """Yield the purchases that were ordered in a month ("2027-01", UTC), with their cost in the company's currency."""
-    start_ms = int(datetime.fromisoformat(f"{month}-01").replace(tzinfo=UTC).timestamp()) * 1_000
+def _iter_month_spend(
+    tx: Transaction, company: CompanyRow, month: str, zone: tzinfo
+) -> Iterator[tuple[PurchaseRow, int]]:
+    """Yield the purchases that were ordered in a month ("2027-01"), with their cost in the company's currency."""
+    start_ms = int(datetime.fromisoformat(f"{month}-01").replace(tzinfo=zone).timestamp()) * 1_000
     for purchase in tx.table(CompanyTable).list_purchases(company.account_id, PurchaseStatus.ORDERED, start_ms):
-        if spend.get_month(purchase.decided_at_ms) != month:
+        if spend.get_month(purchase.decided_at_ms, zone) != month:
             continue
         rows = tx.table(OrderTable).list_by_cart(purchase.cart_id)
         spent_minor = 0 if rows else load_request(purchase).totals.get(company.currency, 0)  # an imported one

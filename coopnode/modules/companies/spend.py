@@ -9,13 +9,14 @@ import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import tzinfo
 from typing import Annotated
 
 import msgspec
 from msgspec import Meta, Struct
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import to_date
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.companies.tables import CompanyTable, PurchaseRow, PurchaseStatus
@@ -94,7 +95,7 @@ class SpendSummary(Struct, frozen=True):
     by_seller: list[tuple[str, int]]
     by_cost_center: list[tuple[str, int]]
     by_month: list[tuple[str, int]]
-    """("2027-01", total) for each month (UTC) from the first order to the last."""
+    """("2027-01", total) for each month from the first order to the last."""
 
 
 def list_orders(tx: Transaction, catalog: CatalogReader, purchases: Sequence[PurchaseRow]) -> list[PurchasedOrder]:
@@ -136,13 +137,13 @@ def _get_total_minor(tx: Transaction, row: OrderRow) -> int:
 
 
 def list_period_orders(
-    tx: Transaction, catalog: CatalogReader, account_id: int, first_month: str = "", last_month: str = ""
+    tx: Transaction, catalog: CatalogReader, account_id: int, zone: tzinfo, first_month: str = "", last_month: str = ""
 ) -> list[PurchasedOrder]:
     """Return the orders that left the company in a range of months ("2027-01"; empty for no bound), oldest first."""
     purchases = [
         purchase
         for purchase in reversed(tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.ORDERED))
-        if first_month <= get_month(purchase.decided_at_ms) <= (last_month or "9999")
+        if first_month <= get_month(purchase.decided_at_ms, zone) <= (last_month or "9999")
     ]
     return list_orders(tx, catalog, purchases)
 
@@ -194,7 +195,7 @@ def has_collective_invoice(tx: Transaction, account_id: int, order: CompanyOrder
     )
 
 
-def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
+def summarize_spend(orders: Iterable[PurchasedOrder], zone: tzinfo) -> list[SpendSummary]:
     """Total the binding orders. Currencies are never converted, so there is one summary for each."""
     by_currency: dict[str, list[PurchasedOrder]] = {}
     for purchase, order in orders:
@@ -202,7 +203,7 @@ def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
             by_currency.setdefault(order.currency, []).append((purchase, order))
     summaries = []
     for currency, rows in sorted(by_currency.items()):
-        months = _sum_by(rows, lambda purchase, _order: get_month(purchase.decided_at_ms))
+        months = _sum_by(rows, lambda purchase, _order: get_month(purchase.decided_at_ms, zone))
         first, last = (int(month[:4]) * 12 + int(month[5:]) - 1 for month in (min(months), max(months)))
         labels = [f"{index // 12}-{index % 12 + 1:02}" for index in range(first, last + 1)]
         by_seller = _sum_by(rows, lambda _purchase, order: order.seller_name).most_common()
@@ -212,7 +213,7 @@ def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
     return summaries
 
 
-def build_csv(tx: Transaction, orders: Iterable[PurchasedOrder]) -> str:
+def build_csv(tx: Transaction, orders: Iterable[PurchasedOrder], zone: tzinfo) -> str:
     """Return one row for each binding order, so that the totals are those of `summarize_spend`."""
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
@@ -225,7 +226,7 @@ def build_csv(tx: Transaction, orders: Iterable[PurchasedOrder]) -> str:
         amounts = (order.total_minor - order.tax_minor, order.tax_minor, order.total_minor)
         writer.writerow(
             (
-                datetime.fromtimestamp(purchase.decided_at_ms / 1_000, UTC).date(),
+                to_date(purchase.decided_at_ms, zone),
                 *map(escape_csv_formula, (*texts, purchase.requester, purchase.decided_by)),
                 *(format_amount(minor, order.currency) for minor in amounts),
                 *map(escape_csv_formula, (order.currency, order.payment_status, " ".join(order.invoices))),
@@ -267,9 +268,9 @@ def _add_document(zip_file: zipfile.ZipFile, path: str, compressed: bytes) -> in
     return max(len(content), _MIN_DOCUMENT_BYTES)
 
 
-def get_month(time_ms: int) -> str:
-    """Return the month (UTC) of a time, such as "2027-01"."""
-    return datetime.fromtimestamp(time_ms / 1_000, UTC).strftime("%Y-%m")
+def get_month(time_ms: int, zone: tzinfo) -> str:
+    """Return the month of a time, such as "2027-01"."""
+    return to_date(time_ms, zone).strftime("%Y-%m")
 
 
 def _sum_by(rows: Iterable[PurchasedOrder], get_key: Callable[[PurchaseRow, CompanyOrder], str]) -> Counter[str]:

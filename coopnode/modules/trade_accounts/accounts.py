@@ -100,7 +100,13 @@ def send_instruction(
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(account.seller)], seat=1)
 
 
-def send_terms(mailbox: MessageBox, account: TradeAccountRow, exemptions: Sequence[TaxExemption] | None = None) -> None:
+def send_terms(
+    mailbox: MessageBox,
+    account: TradeAccountRow,
+    exemptions: Sequence[TaxExemption] | None = None,
+    *,
+    has_new_details: bool = False,
+) -> None:
     """Send the status, terms and note of *account*, which also stores them. Raises InvalidInputError.
 
     Its tax exemptions stay, unless others are given or it is declined.
@@ -116,7 +122,7 @@ def send_terms(mailbox: MessageBox, account: TradeAccountRow, exemptions: Sequen
         if value := getattr(account, name):
             body[name] = value if isinstance(value, str) else True
     private: dict[str, object] = {"text": account.note} if account.note else {}
-    if account.is_opened_by_seller:
+    if account.is_opened_by_seller or has_new_details:
         private |= load_details(account)
     if exemptions is None:
         exemptions = load_exemptions(mailbox.tx, account)

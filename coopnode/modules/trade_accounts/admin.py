@@ -25,7 +25,7 @@ from coopnode.shop.site.redirects import see_other
 PATH = "/admin/customers"
 SUPPLIERS_PATH = "/admin/suppliers"
 PAGE_SIZE = 50
-_MONTHLY_INVOICE_ISSUED = flash("monthly_invoice_issued", "The monthly invoice has been issued and sent.")
+_MONTHLY_INVOICE_ISSUED = flash("monthly_invoice_issued", "The monthly invoice has been issued.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -84,7 +84,7 @@ def _create_details_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef
         if "customer" not in request.match_info:
             return {"customer": None}
         customer = await admin.execute(request, schemas.GetCustomer(request.match_info["customer"]))
-        saved = to_form_values(customer.entered_details) if customer.entered_details else {}
+        saved = to_form_values(customer.editable_details) if customer.editable_details else {}
         return {"customer": customer, "form": form or saved}
 
     async def save(request: web.Request, form: Form) -> web.StreamResponse:

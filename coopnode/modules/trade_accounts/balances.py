@@ -141,11 +141,35 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
         return None  # what is due back is then refunded like any payment
     if row.balance_minor > 0:
         kind = OrderEventKind.CONFIRM_PAYMENT
-        amount_minor = min(row.balance_minor, table.get_prepaid_minor(row.customer_id))
+        shares, spare_minor = _spread_over_invoices(table, row.customer_id)
+        amount_minor = min(row.balance_minor, shares[thread_id] + spare_minor)
     else:
         kind = OrderEventKind.REFUND
         amount_minor = min(-row.balance_minor, row.prepaid_minor)
     return _build_credit_event(order, kind, amount_minor) if amount_minor > 0 else None
+
+
+def _spread_over_invoices(table: TradeAccountTable, customer_id: bytes) -> tuple[Counter[bytes], int]:
+    """Return each order's share of the prepaid credit for its open invoices, earliest due first, and the credit left.
+
+    Invoices come first because an older order may not even be supplied yet, while they can become overdue.
+    """
+    shares: Counter[bytes] = Counter()
+    spare_minor = table.get_prepaid_minor(customer_id)
+    if spare_minor <= 0:
+        return shares, 0
+    invoices = [
+        (due_ms, number, row, open_minor)
+        for row in table.list_open_orders(customer_id)
+        if row.balance_minor > 0
+        for number, due_ms, open_minor in json.loads(row.invoices)
+    ]
+    for _, _, row, open_minor in sorted(invoices, key=lambda invoice: invoice[:2]):
+        # A return lowers the balance before its credit note lowers the invoice.
+        share_minor = min(open_minor, row.balance_minor - shares[row.thread_id], spare_minor)
+        shares[row.thread_id] += share_minor
+        spare_minor -= share_minor
+    return shares, spare_minor
 
 
 def _build_credit_event(order: OrderState, kind: OrderEventKind, amount_minor: int) -> EventBody:
@@ -159,27 +183,26 @@ def _build_credit_event(order: OrderState, kind: OrderEventKind, amount_minor: i
 
 
 def pay_from_top_up(mailbox: MessageBox, entry: CreditEntryRow) -> None:
-    """Pay a customer's orders, oldest first, as of the day of a top-up that may be entered weeks later.
+    """Pay a customer's invoices and then their oldest orders, as of the day of a top-up that may be entered later.
 
     Runs in a message handler, so the orders are indexed again only afterward.
     """
     if not mailbox.can_auto_reply:
         return
     table = mailbox.tx.table(TradeAccountTable)
-    left_minor = table.get_prepaid_minor(entry.customer_id)
+    shares, spare_minor = _spread_over_invoices(table, entry.customer_id)
     for row in table.list_open_orders(entry.customer_id):
-        if left_minor <= 0:
-            break
-        if row.balance_minor < 0 or not mailbox.can_auto_reply_in(row.thread_id):
+        payable_minor = shares[row.thread_id] + spare_minor
+        if not payable_minor or row.balance_minor < 0 or not mailbox.can_auto_reply_in(row.thread_id):
             continue
         with suppress(NodeError):  # It is paid when its own handler next runs.
             order = recording.load_sale(mailbox.tx, mailbox.context, row.thread_id)
             if body := build_prepaid_event(mailbox.tx, row.thread_id, order):
-                body["amount_minor"] = min(body["amount_minor"], left_minor)
+                body["amount_minor"] = min(body["amount_minor"], payable_minor)
                 paid_ms = max(entry.at_ms, _get_owed_since_ms(order, mailbox.context.config.zone))
                 body["paid_ms"] = min(paid_ms, mailbox.context.env.now_ms())
                 recording.send_seller_event(mailbox, order, body)
-                left_minor -= body["amount_minor"]
+                spare_minor = payable_minor - body["amount_minor"]
     if entry.amount_minor > 0:
         _offset_refunds(mailbox, entry)
 

@@ -42,7 +42,10 @@ def _terms_options(function: F) -> F:
         click.option("--days", "payment_days", type=int, help="Days to pay an invoice. New accounts: 30."),
         click.option("--monthly/--no-monthly", "monthly_invoice", default=None, help="Send one invoice a month."),
         click.option(
-            "--tax-exempt", "exemption_reason", metavar="REASON", help='Charge no tax; "" to charge it again.'
+            "--tax-exempt",
+            "exemption_reason",
+            metavar="REASON",
+            help='Charge no tax at all; "" to charge it again. For one tax, such as PST, use `customer exempt`.',
         ),
         click.option(
             "--vat-id-verified/--no-vat-id-verified",
@@ -60,7 +63,7 @@ def _terms_options(function: F) -> F:
 @add_command(customer, "add", '--name "Corner Cafe" --phone "0761 12345"')
 @customer_options
 @click.option("--vat-id", default="", help="The customer's VAT ID.")
-@click.option("--replace", default="", metavar="CUSTOMER", help="Replace the details of a customer that you added.")
+@click.option("--replace", default="", metavar="CUSTOMER", help="Replace the details of this company instead.")
 def add_customer(state: CliContext, /, vat_id: str, replace: str, **options: str) -> None:
     """Open an account for a business that orders by phone or at the counter."""
     details = parse_customer_options(options)
@@ -120,7 +123,7 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 def top_up(
     state: CliContext, name: str, amount: str, *, reference: str, date: str, method: ManualMethod | None, undo: bool
 ) -> None:
-    """Record an advance payment. It pays the customer's orders on account, oldest first."""
+    """Record a customer's payment. It pays their open invoices first, then their oldest orders on account."""
     request = schemas.AddPrepaidCredit(
         name, amount, reference=reference, date=date, method=method or "", is_reversal=undo
     )

@@ -156,7 +156,7 @@ def _apply_terms(
     _supersede(mailbox.tx, account.terms_thread)
     is_reopened = body["status"] == AccountStatus.DECLINED and account.application_revision > body["application"]
     private = accounts.load_private_part(mailbox.tx, message)
-    if account.seller == mailbox.context.member_id and "name" in private:  # an account without an application
+    if account.seller == mailbox.context.member_id and "name" in private:  # details that staff have entered
         details = omit_fields(private, "exemptions", "text")
         account = account._replace(name=details["name"], details=json.dumps(details, ensure_ascii=False))
     terms = {

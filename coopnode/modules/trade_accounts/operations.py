@@ -32,9 +32,9 @@ from coopnode.shop.ledger.periods import parse_payment_time
 from coopnode.shop.orders import customers as order_customers
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CustomerDetails
-from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.payments import recording
+from coopnode.shop.payments.status import is_entered_by_seller
 from coopnode.shop.taxes.editing import parse_exemption
 from coopnode.shop.taxes.models import TaxExemption
 
@@ -70,8 +70,8 @@ def save_customer(tx: Transaction, context: NodeContext, request: schemas.SaveCu
     """Open an account without an application, or replace its details. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     account = find_customer(tx, context, request.customer) if request.customer else _start_company_account(context)
-    if request.customer and not account.is_opened_by_seller:
-        raise InvalidInputError("This customer has stated their details themselves, so you cannot change them.")
+    if not (account.is_opened_by_seller or account.takes_staff_orders):
+        raise InvalidInputError("Choose a company whose account you have approved. Members order on their own site.")
     if not (request.details.email or request.details.phone):
         raise InvalidInputError("Enter the customer's email address or phone number.").for_field("email")
     entered = order_customers.default_to_own_country(tx, context, request.details)
@@ -81,24 +81,27 @@ def save_customer(tx: Transaction, context: NodeContext, request: schemas.SaveCu
     others = (row for row in tx.table(TradeAccountTable).list_by_seller(context.member_id) if row != account)
     if not details.name or details.name.casefold() in {row.name.casefold() for row in others if row.terms_revision}:
         raise InvalidInputError("Enter a name that no other customer has.").for_field("name")
-    accounts.send_terms(mailbox, account._replace(name=details.name, details=json.dumps(msgspec.to_builtins(details))))
-    if details.billing_address:
-        _readdress_orders(tx, context, account, details.billing_address)
+    details.peppol = details.peppol or accounts.load_customer_details(account).peppol  # No form asks for it.
+    saved = account._replace(name=details.name, details=json.dumps(msgspec.to_builtins(details)))
+    accounts.send_terms(mailbox, saved, has_new_details=True)
+    _readdress_orders(tx, context, account, details)
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 
-def _readdress_orders(tx: Transaction, context: NodeContext, before: TradeAccountRow, address: PostalAddress) -> None:
-    """Give the account's new billing address to its uninvoiced orders, unless they have one of their own."""
+def _readdress_orders(tx: Transaction, context: NodeContext, before: TradeAccountRow, details: CustomerDetails) -> None:
+    """Give uninvoiced phone and counter orders the new addresses. One with a billing address of its own keeps it."""
     from coopnode.shop.orders.staff_orders import correct_customer  # imported on first use to keep startup fast
 
     replaced = (None, accounts.load_customer_details(before).billing_address)
     for row in tx.table(TradeAccountTable).list_unfinished_orders(before.customer_id):
         order = recording.load_sale(tx, context, row.thread_id)
         is_uninvoiced = not order.invoices or row.uninvoiced_since_ms is not None
-        if is_uninvoiced and loading.load_customer_details(tx, order).billing_address in replaced:
-            correct_customer(
-                tx, context, CorrectCustomer(row.thread_id.hex(), CustomerDetails(billing_address=address))
-            )
+        if not (is_uninvoiced and is_entered_by_seller(order)):
+            continue
+        changes = CustomerDetails(email=details.email)
+        if loading.load_customer_details(tx, order).billing_address in replaced:
+            changes.billing_address = details.billing_address
+        correct_customer(tx, context, CorrectCustomer(row.thread_id.hex(), changes))
 
 
 def _start_company_account(context: NodeContext) -> TradeAccountRow:
@@ -202,7 +205,7 @@ def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCu
 
 
 def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepaidCredit) -> schemas.CustomerView:
-    """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
+    """Record a top-up or a repayment. A top-up first pays the customer's open invoices, then their oldest orders."""
     account = find_customer(tx, context, request.customer)
     mailbox = MessageBox(tx, context)
     if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):

@@ -105,8 +105,11 @@ class CustomerView(TradeAccountView, kw_only=True):
     orders: list[AccountOrder]
     exemptions: list[ExemptionView]
     credits: list[CreditEntry]
-    entered_details: CustomerDetails | None
-    """What the seller has entered and can change. None for a customer who has applied, or a member."""
+    editable_details: CustomerDetails | None
+    """What phone and counter orders start with. None for a member, or a company whose application is not approved."""
+    is_opened_by_seller: bool
+    similar_customer: str
+    """For an application: the ID of an approved customer with the same name or email address, if any."""
 
 
 class TradeAccountList(Struct):
@@ -144,7 +147,7 @@ class SaveCustomer(RpcRequest[CustomerView], tag="customer.save"):
     permission = Permission.INVOICES_WRITE
     details: CustomerDetails
     customer: str = ""
-    """An account that was opened this way, to replace its details instead."""
+    """A company's account, to replace its details instead."""
 
 
 class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):

@@ -11,7 +11,7 @@ from coopnode.common.money import format_amount
 from coopnode.modules.trade_accounts import accounts, balances, views
 from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContract, list_customer_lists
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
@@ -32,11 +32,6 @@ from coopnode.shop.orders.customer_accounts import (
 def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
     """Return this node's trade accounts."""
     return _TradeAccounts(tx)
-
-
-def _takes_staff_orders(account: TradeAccountRow) -> bool:
-    # A member's purchase must reach their own books and the co-op's statement.
-    return account.is_company and account.status in (AccountStatus.APPROVED, AccountStatus.SUSPENDED)
 
 
 class _TradeAccounts(CustomerAccounts):
@@ -61,14 +56,14 @@ class _TradeAccounts(CustomerAccounts):
         )
 
     def list_companies(self, context: NodeContext) -> list[CompanyCustomer]:
-        rows = filter(_takes_staff_orders, self._table.list_by_seller(context.member_id))
+        rows = (row for row in self._table.list_by_seller(context.member_id) if row.takes_staff_orders)
         return [CompanyCustomer(row.customer_id, accounts.load_customer_details(row)) for row in rows]
 
     def find_company(self, context: NodeContext, name: str) -> CompanyCustomer:
         from coopnode.modules.trade_accounts import operations
 
         account = operations.find_customer(self._tx, context, name)
-        if not _takes_staff_orders(account):
+        if not account.takes_staff_orders:
             raise InvalidInputError(
                 "Choose a company whose account you have approved. Members order on their own site."
             )

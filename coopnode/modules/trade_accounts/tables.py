@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import StoredIn
+from coopnode.protocol.orders.trade_accounts import AccountStatus
 
 _MEMBER_ID_BYTES = 20
 
@@ -68,6 +69,11 @@ class TradeAccountRow(NamedTuple):
     def is_opened_by_seller(self) -> bool:
         """Whether the seller has entered the company's details. Nobody has its key, so only staff order for it."""
         return self.is_company and bool(self.name) and not self.application_revision
+
+    @property
+    def takes_staff_orders(self) -> bool:
+        """Whether staff can enter its orders. A member's purchase must reach their own books, so they cannot."""
+        return self.is_company and self.status in (AccountStatus.APPROVED, AccountStatus.SUSPENDED)
 
     @property
     def party(self) -> bytes:

@@ -93,6 +93,20 @@ def get_customer_name(catalog: CatalogReader, account: TradeAccountRow) -> str:
     return catalog.get_member_name(account.customer_id)
 
 
+def _find_similar_customer(tx: Transaction, applicant: TradeAccountRow) -> str:
+    """Return the hex ID of an approved account with an applicant's name or email address, or ""."""
+
+    def list_keys(account: TradeAccountRow) -> set[str]:
+        return {account.name.casefold(), normalize_email(str(accounts.load_details(account).get("email", "")))} - {""}
+
+    if applicant.status != AccountStatus.PENDING:
+        return ""
+    keys = list_keys(applicant)
+    rows = tx.table(TradeAccountTable).list_by_seller(applicant.seller)
+    similar = (row for row in rows if row.status == AccountStatus.APPROVED and keys & list_keys(row))
+    return next((row.customer_id.hex() for row in similar), "")
+
+
 def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAccountRow) -> CustomerView:
     """Return one of this member's customers in full."""
     details = accounts.load_details(account)
@@ -103,13 +117,16 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
             balance = PriceSchema.from_minor(row.balance_minor, order.currency)
             flags = bool(row.is_held), row.uninvoiced_since_ms is not None
             orders.append(AccountOrder(row.thread_id.hex(), order.number, balance, *flags))
+    is_editable = account.is_opened_by_seller or account.takes_staff_orders
     return CustomerView(
         **asdict(build_account_view(CatalogReader(tx, context), account, context.env.now_ms())),
         email=normalize_email(str(details.get("email", ""))),
         **{name: details.get(name, "") for name in ("phone", "vat_id")},
         address=PostalAddress(**address) if address else None,
         application_text=details.get("text", ""),
-        entered_details=accounts.load_customer_details(account) if account.is_opened_by_seller else None,
+        editable_details=accounts.load_customer_details(account) if is_editable else None,
+        is_opened_by_seller=account.is_opened_by_seller,
+        similar_customer=_find_similar_customer(tx, account),
         orders=orders,
         exemptions=[
             ExemptionView(

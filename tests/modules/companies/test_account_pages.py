@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 
 import pytest
 
@@ -21,6 +22,16 @@ from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, RunningNode
 
 __all__ = ["coop", "shop"]
+
+
+async def test_approver_sees_the_delivery_method_and_the_note_to_the_seller(shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    form = await open_checkout(rita)
+    note_field = f"note_{json.loads(form['orders'])[0]['member']}"
+    await rita.post("/cart/checkout", form | {note_field: "Bring it to my flat"})
+    text = (await ada.page(f"{PATH}/orders/1")).text
+    assert "Delivery method: " in text
+    assert "Note: Bring it to my flat" in text
 
 
 async def test_request_is_approved_and_shows_in_the_spend(coop: LocalCoop, shop: RunningNode) -> None:

@@ -8,9 +8,10 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.notifications import FIRST_EMAIL_WAIT_MS
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.modules.companies.company_shop import ADA, PATH, RITA, coop, open_checkout, set_up_company, shop
+from tests.shop.orders.guest_orders import CORNER, MILL
 from tests.support.buyer_browser import take_emails
 from tests.support.email_text import get_text
-from tests.support.guest_browser import hidden_fields
+from tests.support.guest_browser import hidden_fields, member_ids
 from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, RunningNode
 
@@ -72,3 +73,15 @@ async def test_price_rises_before_the_approval(coop: LocalCoop, shop: RunningNod
     assert "€18.00" in (await rita.page(path)).text
     assert ORDER_BUTTON not in (await rita.get(path)).text
     assert ORDER_BUTTON in (await ada.get(path)).text
+
+
+async def test_email_names_the_seller_whose_price_rose(coop: LocalCoop, shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    await rita.add_to_cart(((await member_ids(shop))[CORNER], "tin", 6))
+    await rita.post("/cart/checkout", await open_checkout(rita))
+    await shop.publish(*product_records("w1", "Wheat flour, 1 kg", 900, None))
+    await ada.submit(f"{PATH}/orders/1", decision="ordered")
+    coop.clock.ahead_ms += FIRST_EMAIL_WAIT_MS
+
+    subjects = [email["Subject"] for email in await take_emails(shop) if "proposes" in email["Subject"]]
+    assert subjects == [f"{MILL} proposes a change to your order."]

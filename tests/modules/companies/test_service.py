@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import UTC
 from pathlib import Path
 from typing import Any
 
@@ -138,8 +139,8 @@ def request_quote(env: CompanyEnvironment, email: str, token: str) -> tuple[Any,
 
 def test_quotes_kept_until_the_next_month_do_not_escape_the_monthly_limit(env: CompanyEnvironment) -> None:
     clock = env.shop.net.clock
-    month = spend.get_month(clock.now_us // 1_000)
-    while spend.get_month(clock.now_us // 1_000 + 600_000) == month:
+    month = spend.get_month(clock.now_us // 1_000, UTC)
+    while spend.get_month(clock.now_us // 1_000 + 600_000, UTC) == month:
         clock.tick(10)
     quotes = [request_quote(env, RITA, token) for token in "ab"]
     save_user(env, RITA, CompanyRole.REQUESTER, None, 1_500)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import csv
 import io
 import re
+from dataclasses import replace
+from datetime import UTC
 from pathlib import Path
 from typing import Any
 
@@ -60,6 +62,17 @@ async def test_phone_order_is_in_the_pages_and_downloads(shop: RunningNode) -> N
     assert (await rita.get(f"{PATH}/orders/1")).status == 404
 
 
+async def test_spend_is_dated_in_the_sites_time_zone(shop: RunningNode) -> None:
+    ada, _rita = await open_account(shop)
+    await enter_order(shop)
+    context = shop.node.context
+    days = []
+    for zone in ("Pacific/Pago_Pago", "Pacific/Kiritimati"):  # 25 hours apart
+        context.config = replace(context.config, time_zone=zone)
+        days.append((await ada.get(f"{PATH}/spend.csv")).text.splitlines()[1].partition(",")[0])
+    assert days[0] < days[1]
+
+
 async def test_former_user_gets_no_link_or_email(shop: RunningNode) -> None:
     ada, rita = await open_account(shop)
     sale = await enter_order(shop)
@@ -91,7 +104,7 @@ def test_only_the_home_sites_phone_orders_are_known_and_they_move_along(tmp_path
         return env.act(transfer.import_company, user_id, transfer.decrypt_archive(file, KEY)), user_id
 
     def list_totals(account_id: int) -> list[int]:
-        rows = env.call(lambda tx, context: spend.list_period_orders(tx, CatalogReader(tx, context), account_id))
+        rows = env.call(lambda tx, context: spend.list_period_orders(tx, CatalogReader(tx, context), account_id, UTC))
         return [order.total_minor for _purchase, order in rows]
 
     copy, copy_admin_id = move_to("anna", admin_id)

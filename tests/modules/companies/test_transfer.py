@@ -7,6 +7,7 @@ import io
 import zipfile
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import UTC
 from functools import partial
 from pathlib import Path
 
@@ -37,10 +38,10 @@ def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
 
 def read_reports(env: CompanyEnvironment) -> tuple[list[spend.SpendSummary], str, dict[str, bytes]]:
     def read(tx: Transaction, context: NodeContext) -> tuple[list[spend.SpendSummary], str, dict[str, bytes]]:
-        orders = spend.list_period_orders(tx, CatalogReader(tx, context), env.company.account_id)
+        orders = spend.list_period_orders(tx, CatalogReader(tx, context), env.company.account_id, UTC)
         with zipfile.ZipFile(io.BytesIO(spend.build_invoice_zip(tx, orders))) as archive:
             files = {name.partition("/")[2]: archive.read(name) for name in archive.namelist()}
-        return spend.summarize_spend(orders), spend.build_csv(tx, orders), files
+        return spend.summarize_spend(orders, UTC), spend.build_csv(tx, orders, UTC), files
 
     return env.call(read)
 

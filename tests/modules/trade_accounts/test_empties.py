@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.cart import checkout
@@ -52,38 +53,36 @@ def test_prepaid_deposit_is_not_also_paid_out(env: OrderEnvironment) -> None:
     assert get_amount(env, "prepaid") == 620
 
 
-def test_walk_in_draws_only_on_anonymous_sales_that_are_paid_and_handed_over(env: OrderEnvironment) -> None:
-    paid = sell(env, 2, is_paid=True)
-    sell(env, 1)
-    sell(env, 1, NAME, is_paid=True)
-    sell(env, 1, is_paid=True, customer={"name": "Gil"})
-    env.send_event("anna", sell(env, 1, is_paid=True, is_handed_over=False), "shipment", status="ready")
-    with pytest.raises(InvalidInputError, match="not yet returned: 2"):
-        take_back(env, 3)
-    assert take_back(env, 2)["refund"]["minor"] == 620
-    assert env.view_order("anna", paid)["payment"]["status"] == "paid"
-
-
-def test_empties_from_elsewhere_can_be_refunded_as_a_discount(env: OrderEnvironment) -> None:
+def test_walk_in_is_paid_out_without_changing_anyones_sale(env: OrderEnvironment) -> None:
     order = sell(env, 2, is_paid=True)
-    with pytest.raises(InvalidInputError, match="refund the rest as a discount"):
-        take_back(env, 3)
-    take_back(env, 2)
-    env.send_event("anna", order, "refund", amount_minor=310, method="cash")
-    view = env.view_order("anna", order)
-    assert (view["total"]["minor"], view["payment"]["status"]) == (2 * 250 - 310, "paid")
+    before = env.view_order("anna", order)
+    assert [take_back(env, quantity)["refund"]["minor"] for quantity in (30, -30, 3)] == [9_300, -9_300, 930]
+    assert env.view_order("anna", order) == before
+    # The sale was 11.20 and the payout is 9.30, both with 7 % tax.
+    report = env.post.execute("anna", rpc(GetBookReport), period=before["number"][:4])["tables"]
+    assert [amount["minor"] for amount in report["tax"]["rows"][0]["amounts"]] == [1_047 - 869, 73 - 61]
+    assert report["payments"]["rows"][0]["amounts"][-1]["minor"] == 1_120 - 930
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [({"refund_by": ""}, "how a walk-in is paid"), ({"sku": "flour"}, "with a deposit"), ({"quantity": 0}, "from 1")],
+)
+def test_walk_in_needs_a_deposit_and_a_payout(env: OrderEnvironment, fields: dict[str, Any], message: str) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        env.post.execute("anna", rpc(ReceiveEmpties), **{"sku": "beer", "quantity": 1, "refund_by": "cash"} | fields)
 
 
 def test_each_deposit_is_paid_out_once(env: OrderEnvironment) -> None:
-    sell(env, 4, is_paid=True)
-    take_back(env, 1, refund_by="")
-    receipt = take_back(env, 1, idempotency_key="a")
+    sell(env, 4, is_paid=True, customer={"name": "Gil"})
+    take_back(env, 1, refund_by="", customer="Gil")
+    receipt = take_back(env, 1, idempotency_key="a", customer="Gil")
     assert receipt["refund"]["minor"] == 310
-    assert take_back(env, 1, idempotency_key="a") == receipt | {"is_repeated": True}
+    assert take_back(env, 1, idempotency_key="a", customer="Gil") == receipt | {"is_repeated": True}
     with pytest.raises(InvalidInputError, match="already recorded other"):
-        take_back(env, 2, idempotency_key="a")
+        take_back(env, 2, idempotency_key="a", customer="Gil")
     with pytest.raises(InvalidInputError, match="not yet returned: 2"):
-        take_back(env, 3)
+        take_back(env, 3, customer="Gil")
 
 
 def test_customer_must_be_unambiguous_and_pays_off_their_order_first(env: OrderEnvironment) -> None:
@@ -120,7 +119,7 @@ def test_guest_who_enters_a_customers_email_does_not_get_their_empties(env: Orde
 
 def test_work_is_limited_per_request(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(empties, "MAX_SALES", 1)
-    sell(env, 1, is_paid=True)
-    sell(env, 2, is_paid=True)
+    sell(env, 1, NAME)
+    sell(env, 2, NAME)
     with pytest.raises(InvalidInputError, match="Enter 2 first"):
-        take_back(env, 3)
+        take_back(env, 3, account=NAME)

@@ -114,3 +114,55 @@ def test_invoice_that_is_too_large_to_send_is_split(env: OrderEnvironment, monke
     ship_orders(env, *[[("flour", 1)]] * 3)
     run = env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
     assert (run["numbers"], run["problems"]) == (["INV-27-00001", "INV-27-00002"], [])
+
+
+def issue_invoice(env: OrderEnvironment) -> None:
+    env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
+
+
+def top_up(env: OrderEnvironment, amount: str) -> None:
+    env.post.execute("anna", rpc(AddPrepaidCredit), customer="bert", amount=amount)
+
+
+def list_open_amounts(env: OrderEnvironment) -> list[tuple[str, int]]:
+    invoices = env.net.run_operation("anna", rpc(GetCustomer), customer="bert")["terms"]["invoices"]
+    return [(invoice["number"], invoice["amount"]["minor"]) for invoice in invoices]
+
+
+@pytest.mark.parametrize(("amount", "balance_minor"), [("7.50", 750), ("10", 500)])
+def test_top_up_pays_the_invoice_before_goods_that_are_still_to_come(
+    env: OrderEnvironment, amount: str, balance_minor: int
+) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    env.buy(("flour", 1))
+    partly_shipped = env.buy(("flour", 3))
+    env.send_event("anna", partly_shipped, "shipment", lines=[[0, 1]])
+    ship_orders(env, [("flour", 2)])
+    issue_invoice(env)
+    assert list_open_amounts(env) == [("INV-27-00001", 750)]
+    top_up(env, amount)
+    assert list_open_amounts(env) == []
+    assert (get_balances(env)["balance"], get_balances(env)["prepaid"]) == (balance_minor, 0)
+
+
+def test_top_up_pays_the_invoice_that_is_due_first(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    back_order = env.buy(("flour", 4))
+    ship_orders(env, [("flour", 2)])
+    start_next_month(env)
+    env.send_event("anna", back_order, "shipment")
+    issue_invoice(env)
+    top_up(env, "5")
+    assert list_open_amounts(env) == [("INV-27-00002", 1_000)]
+
+
+def test_credit_from_a_return_pays_the_invoice_before_an_older_order(env: OrderEnvironment) -> None:
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    (paid,) = ship_orders(env, [("flour", 2)])
+    top_up(env, "5")
+    env.buy(("flour", 4))
+    ship_orders(env, [("flour", 2)])
+    issue_invoice(env)
+    env.send_event("anna", paid, "receive_return", lines=[[0, 2]])
+    assert list_open_amounts(env) == []
+    assert get_balances(env)["balance"] == 1_000

@@ -106,6 +106,9 @@ async def test_seller_adds_a_customer_and_enters_an_order_on_their_account(shop:
     order = {"sku0": "oil", "quantity0": "3", "account": account.customer, "discount": "10%"}
     assert (await admin.post_form("/admin/orders/new", **order)).status == 303
     assert "€27.00" in parse_page(await admin.get(path)).text
+    (placed,) = (await shop.node.execute(ListOrders())).orders
+    copy = await admin.get(f"/admin/orders/new?copy={placed.id}")
+    assert f'value="{account.customer}" selected' in copy.text
 
     sale = {"sku0": "oil", "quantity0": "1", "is_paid": "1", "is_handed_over": "1", "paid_by": "card"}
     assert (await admin.post_form("/admin/orders/new", **sale)).status == 303

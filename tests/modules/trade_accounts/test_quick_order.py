@@ -76,6 +76,8 @@ async def test_company_sees_its_prices_everywhere_and_nobody_else_does(shop: Run
         assert browser is not company or {page.headers["Cache-Control"] for page in pages} == {"no-store"}
         assert "9.87" not in (await browser.get(f"/api/v1/listings/{anna}/FL-25")).text
     assert "9.87" in (await company.page("/?q=pen&sort=price")).text, "although the card shows bert's offer"
+    shopping_list = parse_page(await company.post("/list", {"text": "flour"})).text
+    assert ("contract price" in shopping_list, "member price" in shopping_list) == (True, False)
     assert "Your part number: K-7" in (await company.page(f"/listing/{anna}/FL-25")).text
     assert "anna runs this site and can read" in (await company.page("/account/company/prices")).text
 

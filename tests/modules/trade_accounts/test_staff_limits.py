@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -17,9 +18,10 @@ from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
-from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, PreviewOrder, SubmitOrderAction
 from tests.modules.trade_accounts.staff_orders import NAME, add_customer, enter_order, get_amount
 from tests.modules.trade_accounts.trade_environment import set_terms
+from tests.shop.orders.amending import add_code
 from tests.support.order_environment import FLOUR, OrderEnvironment
 from tests.support.rpc import rpc
 
@@ -147,3 +149,64 @@ def test_only_a_manager_sells_more_at_an_expired_price(env: OrderEnvironment) ->
         amend(env, order, 5)
     amend(env, order, 5, Role.MANAGER)
     assert get_amount(env, "balance") == 1_250
+
+
+@pytest.mark.parametrize("step", ["accept", "next"])
+@pytest.mark.parametrize("status", ["approved", "suspended"])
+def test_bulk_action_leaves_a_credit_hold_to_the_order_page(env: OrderEnvironment, step: str, status: str) -> None:
+    set_terms(env, credit_limit="5")
+    order = env.buy(("flour", 4))
+    set_terms(env, status=status)
+    (skipped,) = run_as(env, Role.OWNER, UpdateOrders, action=step, orders=[order])["skipped"]
+    assert "too little credit" in str(skipped["reason"])
+    assert env.view_order("anna", order)["status"] == "ordered"
+    act(env, order, "accept", Role.OWNER)
+    assert env.view_order("anna", order)["status"] == "accepted"
+
+
+def test_bulk_action_accepts_an_order_that_uses_up_the_credit(env: OrderEnvironment) -> None:
+    env.net["anna"].context.config = replace(env.net["anna"].context.config, auto_accept_orders=False)
+    set_terms(env, credit_limit="10")
+    order = env.buy(("flour", 4))
+    assert run_as(env, Role.OWNER, UpdateOrders, action="accept", orders=[order])["updated"]
+
+
+@pytest.mark.parametrize("has_code", [False, True])
+def test_only_a_manager_reduces_an_entered_order_below_its_price(env: OrderEnvironment, has_code: bool) -> None:
+    if has_code:
+        add_code(env, amount="5", minimum="25")
+    else:
+        env.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_tiers": [[10, 150]]})
+    entry = {"items": [{"sku": "flour", "quantity": 12}], "discount_code": "spring" if has_code else ""}
+    order = run_as(env, Role.CASHIER, CreateOrder, **entry)["id"]
+    amend(env, order, 11, Role.CASHIER)
+    with pytest.raises(InvalidInputError, match="too small"):
+        amend(env, order, 1, Role.CASHIER)
+    with pytest.raises(InvalidInputError, match="too small"):
+        act(env, order, "cancel", Role.CASHIER, lines=[[0, 10]])
+    act(env, order, "shipment", Role.CASHIER, status="delivered")
+    with pytest.raises(InvalidInputError, match="too small"):
+        act(env, order, "receive_return", Role.CASHIER, lines=[[0, 10]])
+    act(env, order, "receive_return", Role.MANAGER, lines=[[0, 10]])
+    act(env, run_as(env, Role.CASHIER, CreateOrder, **entry)["id"], "cancel", Role.CASHIER)
+
+
+def test_email_about_an_accounts_order_goes_to_the_account(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    with pytest.raises(InvalidInputError, match="address of its trade account"):
+        enter_order(env, customer={"email": "friend@example.org"})
+    order = enter_order(env, customer={"email": "Buying@example.org"})["id"]
+    with pytest.raises(InvalidInputError, match="address of its trade account"):
+        run_as(env, Role.CASHIER, CorrectCustomer, order=order, customer={"email": "friend@example.org"})
+
+
+def test_only_a_manager_replaces_the_email_address_of_a_paid_order(env: OrderEnvironment) -> None:
+    order = env.buy(("flour", 1))
+    for email in ("typo@example.org", "clara@example.org"):
+        run_as(env, Role.FULFILLMENT, CorrectCustomer, order=order, customer={"email": email})
+    env.send_event("anna", order, "confirm_payment")
+    for change in ({"customer": {"email": "eve@example.org"}}, {"customer": {}, "remove": ["email"]}):
+        with pytest.raises(InvalidInputError, match="Only a manager"):
+            run_as(env, Role.FULFILLMENT, CorrectCustomer, order=order, **change)
+    view = run_as(env, Role.MANAGER, CorrectCustomer, order=order, customer={"email": "new@example.org"})
+    assert view["customer"]["email"] == "new@example.org"

@@ -8,7 +8,9 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.books.rpc_schemas import GetBookReport
-from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice, SaveCustomer
+from coopnode.modules.trade_accounts.accounts import send_application
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCustomer, IssueMonthlyInvoice, SaveCustomer
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import PreviewOrder
@@ -90,8 +92,25 @@ def test_company_on_another_site_gets_its_terms_and_sees_the_debt(env: OrderEnvi
     account = open_account(env, company=create_credentials(1), credit_limit_minor=5_000, exemption_reason="School")
     assert enter_order(env)["total"]["minor"] == 935  # without 7 % tax
     assert '"balance_minor": 935' in load_account(env, "bert", account.seller, account.customer_id).statement
-    with pytest.raises(InvalidInputError, match="cannot change them"):
-        env.post.execute("anna", rpc(SaveCustomer), details={"name": "Other"}, customer=NAME)
+
+
+def test_seller_corrects_the_address_of_a_company_that_has_applied(env: OrderEnvironment) -> None:
+    open_account(env, company=create_credentials(1), credit_limit_minor=5_000)
+    order = enter_order(env)["id"]
+    env.post.execute("anna", rpc(SaveCustomer), details=DETAILS | {"email": "payables@example.org"}, customer=NAME)
+    set_terms(env, NAME, payment_days=10)
+    for view in (env.view_order("anna", order), enter_order(env)):
+        assert view["customer"]["email"] == "payables@example.org"
+
+
+def test_application_points_to_the_account_that_staff_have_opened(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    existing = env.net.run_operation("anna", rpc(GetCustomer), customer=NAME)
+    company = create_credentials(1)
+    seller = env.net["anna"].member_id
+    env.post.execute("bert", lambda tx, context: send_application(MessageBox(tx, context), seller, DETAILS, company))
+    application = env.net.run_operation("anna", rpc(GetCustomer), customer=company.customer_id.hex())
+    assert (application["similar_customer"], existing["similar_customer"]) == (existing["customer"], "")
 
 
 def test_details_can_be_replaced_but_not_added_twice(env: OrderEnvironment) -> None:

@@ -107,6 +107,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 "seller_name": catalog.get_member_name(draft.seller),
                 "limit": draft.price_limit,
                 "delivery_date": draft.delivery_date,
+                "note": draft.note,
                 "current": current,
                 "lines": [
                     spend.CompanyOrderLine(
@@ -176,7 +177,10 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     def get_period(request: web.Request) -> dict[str, str]:
         """Return the URL's first and last month, where empty means no bound. Raises InvalidInputError."""
         defaults_ms = {"from": context.env.now_ms() - _YEAR_MS, "to": context.env.now_ms()}
-        period = {name: request.query.get(name, spend.get_month(time_ms)) for name, time_ms in defaults_ms.items()}
+        period = {
+            name: request.query.get(name, spend.get_month(time_ms, context.config.zone))
+            for name, time_ms in defaults_ms.items()
+        }
         for month in period.values():
             if not re.fullmatch("([0-9]{4}-(0[1-9]|1[0-2]))?", month):
                 raise InvalidInputError("'{text}' is not a month. Write it like 2027-01.", text=truncate_input(month))
@@ -184,10 +188,13 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     def list_orders(tx: Transaction, access: CompanyAccess, request: web.Request) -> list[spend.PurchasedOrder]:
         catalog = CatalogReader(tx, context)
-        return spend.list_period_orders(tx, catalog, access.company.account_id, *get_period(request).values())
+        return spend.list_period_orders(
+            tx, catalog, access.company.account_id, context.config.zone, *get_period(request).values()
+        )
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        return {"summaries": spend.summarize_spend(list_orders(tx, access, request)), "form": get_period(request)}
+        summaries = spend.summarize_spend(list_orders(tx, access, request), context.config.zone)
+        return {"summaries": summaries, "form": get_period(request)}
 
     async def download(request: web.Request, session: BuyerSession) -> web.Response:
         """Download the period's orders as CSV, or their invoices."""
@@ -195,7 +202,9 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
         def build_file(tx: Transaction) -> bytes:
             orders = list_orders(tx, users.require_access(tx, session.user.user_id, _SPEND_ROLES), request)
-            return spend.build_csv(tx, orders).encode() if is_csv else spend.build_invoice_zip(tx, orders)
+            if is_csv:
+                return spend.build_csv(tx, orders, context.config.zone).encode()
+            return spend.build_invoice_zip(tx, orders)
 
         name, media_type = ("spend.csv", "text/csv") if is_csv else ("invoices.zip", "application/zip")
         return download_response(await node.read(build_file), name, media_type)
