@@ -41,7 +41,14 @@ MODULE = Module(
         )
     ],
     hooks={
-        "hooks": ["advance_order", "check_order_event", "list_obligations", "order_changed", "take_over_sale"],
+        "hooks": [
+            "advance_order",
+            "check_order_event",
+            "is_buyer_bound",
+            "list_obligations",
+            "order_changed",
+            "take_over_sale",
+        ],
         "jobs": ["run_maintenance"],
         "supplier_bills": ["list_ledger_entries"],
     },

@@ -39,7 +39,10 @@ def group_buy() -> None:
 @click.option("--min-quantity", default=1, show_default=True, help="Minimum number of units of sale to order.")
 @click.option("--days", default=14, show_default=True, help="Days until it closes.")
 @click.option(
-    "--max-pieces", default="0", help="Limit on the pieces of a product. It closes early when all are claimed."
+    "--max-pieces",
+    default="0",
+    help="Limit on the pieces of a product. It closes early when all are claimed."
+    " Without it, a member who has no trade account may take 100 units of sale.",
 )
 @click.option("--claim", "organizer_pieces", default="0", help="Pieces that you claim yourself.")
 @click.option(

@@ -10,7 +10,7 @@ from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GroupBuyStatus, is_group_buy_share
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY, GroupBuyStatus, is_group_buy_share
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
@@ -26,6 +26,18 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
         tx.table(OrderTable).save(replace(row, cart_id=checkout_id))
     if row.side == OrderSide.BUYER and not row.for_guest and is_group_buy_share(local.order):
         participation.report_purchase(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
+
+
+@order_hooks.is_buyer_bound.implement
+def is_buyer_bound(tx: Transaction, local: LocalOrder) -> bool:
+    """Keep a share for which the goods have been ordered."""
+    if not is_group_buy_share(local.order):
+        return False
+    key = queries.get_initial_request(local.order)[GROUP_BUY]
+    group_buy = queries.get_own_group_buy(tx, local.mailbox.context, key)
+    if group_buy is None or group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.CANCELED) or group_buy.is_unsent:
+        return False
+    return queries.find_counted_request(local.order, group_buy) is not None
 
 
 @order_hooks.take_over_sale.implement

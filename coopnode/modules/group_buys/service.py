@@ -104,6 +104,8 @@ MAX_SHARE_PRODUCTS = MAX_ORDER_LINES // 2
 """Each may need a second line for its deposit."""
 MIN_MEMBER_PERCENT = 50
 """One member may always take this much of a limited product, since no share can be paid before the round closes."""
+MAX_MEMBER_UNITS = 100
+"""Units of sale that one member may take of a product without a limit. The organizer owes the supplier for them."""
 MAX_SHARES_PER_MEMBER = 3
 """A node joins once, or again after it was restored from a backup."""
 CLOSING_GRACE_MS = 10 * 60 * 1000
@@ -381,12 +383,15 @@ def _divide(
         elif share.order.status is OrderStatus.REQUESTED or _awaits_consent(share):
             pieces = requested[index - 1]
             body = _build_share_quote(mailbox.context, group_buy, total, parts, pieces)
-            body |= cancellations.build_quote_fields(mailbox.context.require_state().rules_version)
+            rules_version = mailbox.context.require_state().rules_version
+            body |= cancellations.build_quote_fields(rules_version)
             if not (share.order.request or {}).get("named_taxes"):
                 body["lines"] = [omit_fields(line, "taxes") for line in body["lines"]]
             body["lines"] = name_bare_rates(load_taxing_terms(mailbox.tx, mailbox.context), share.order, body["lines"])
             if purchase is not None:
                 body |= {"fee_bp": (purchase.quote or {}).get("fee_bp", 0), "fee_payer": group_buy.seller}
+            elif rules_version >= 2:  # a participant on 0.3 would derive no fee, and dispute the trade
+                body["fee_payer"] = mailbox.context.member_id
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
                 body["unavailable"] = [[sku, LIMITED_STOCK if sku in parts else SOLD_OUT] for sku in short]
             if _awaits_consent(share) and compute_quote_total(body, 0) == compute_quote_total(
@@ -640,10 +645,26 @@ def _is_within_limit(tx: Transaction, context: NodeContext, request: DirectMessa
     ]
     pieces = queries.get_pieces(request, *others)
     percent = max(MIN_MEMBER_PERCENT, load_limits(tx).stock_percent)
-    return len(others) < MAX_SHARES_PER_MEMBER and all(
-        pieces[row.sku] <= max(1, (row.max_pieces or MAX_GROUP_BUY_PIECES) * percent // 100)
-        for row in group_buy.products
+    return (
+        len(others) < MAX_SHARES_PER_MEMBER
+        and not _exceeds_stock(SellerTerms(tx, context, group_buy.seller), group_buy, pieces)
+        and all(pieces[row.sku] <= _get_member_limit(row, percent) for row in group_buy.products)
     )
+
+
+def _get_member_limit(product: GroupBuyProduct, percent: int) -> Quantity:
+    if product.max_pieces:
+        return max(1, product.max_pieces * percent // 100)
+    return max(product.min_pieces, MAX_MEMBER_UNITS * product.pieces_per_unit)
+
+
+def _exceeds_stock(supplier: SellerTerms, group_buy: GroupBuy, pieces: Pieces) -> bool:
+    """Return whether one member claims more than the supplier has, which costs nothing but wins a short delivery."""
+    for row in () if group_buy.supplier else group_buy.products:
+        stock_milli = supplier.get_stock(row.sku).get("quantity_milli") if pieces[row.sku] else None
+        if stock_milli and pieces[row.sku] * 1_000 > stock_milli * row.pieces_per_unit:
+            return True
+    return False
 
 
 def _is_due_to_close(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy) -> bool:

@@ -36,13 +36,18 @@ def record_bill(tx: Transaction, context: NodeContext, key: str, group_buy: Grou
     charges = _build_charges(tx, context, name, group_buy, day, number)
     charges = [replace(entry, document_day=invoice_day) for entry in charges]
     # A rate that a correction removes stays with nothing charged, so that a closed period gets its correction.
-    entries = {entry.id: entry if entry.paid_minor else entry - entry for entry in before}
+    entries = {entry.id: replace(entry, invoice=number) if entry.paid_minor else entry - entry for entry in before}
     entries |= {entry.id: replace(entry, sent_ms=before[0].sent_ms if before else now_ms) for entry in charges}
     open_minor = sum(entry.gross_minor - entry.paid_minor for entry in entries.values())
-    if request.paid and open_minor:
-        payment = _start_entry(name, group_buy, parse_past_day(request.paid, today, "paid"), number)
-        payment = replace(payment, id=f"{name} payment {len(entries)}", type="payment", number="")
-        entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer", sent_ms=now_ms)
+    if request.paid:
+        paid_day = parse_past_day(request.paid, today, "paid")
+        payments = [entry for entry in entries.values() if entry.paid_minor]
+        if open_minor:
+            payment = _start_entry(name, group_buy, paid_day, number)
+            payment = replace(payment, id=f"{name} payment {len(entries)}", type="payment", number="")
+            entries[payment.id] = replace(payment, paid_minor=open_minor, payment_method="transfer", sent_ms=now_ms)
+        elif payments:  # Nothing is left to pay, so the date corrects that of the latest payment.
+            entries[payments[-1].id] = replace(payments[-1], day=paid_day, document_day=paid_day)
     save_entries(tx, name, entries.values())
 
 

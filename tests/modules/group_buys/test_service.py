@@ -162,12 +162,26 @@ def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) ->
 
 
 def test_huge_price_does_not_crash_the_node(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy = group_buy_env.create_group_buy(max_piece_price="9999999999999.99", min_quantity=1, organizer_pieces=10)
+    group_buy = group_buy_env.create_group_buy(
+        max_piece_price="9999999999999.99", min_quantity=1, organizer_pieces=10, max_pieces=1_000_000
+    )
     group_buy_env.execute("anna", rpc(SetGuestLimits), stock_percent=100)
+    group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=50_000_000)
     group_buy_env.join(group_buy, cora=500_000)
+    group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=9_000)
     assert group_buy_env.view_group_buy("cora", group_buy)["own_share"]["is_enrolled"]
     group_buy_env.close_group_buy(group_buy)
     assert group_buy_env.view_group_buy("cora", group_buy)["products"][0]["bought_pieces"] == 9 * 12, "all in stock"
+
+
+@pytest.mark.parametrize(("pieces", "claimed"), [(1_200, 1_200), (1_201, 0)])
+def test_one_member_cannot_commit_the_organizer_to_a_huge_order(
+    group_buy_env: GroupBuyEnvironment, pieces: int, claimed: int
+) -> None:
+    group_buy_env.net.run_operation("anna", rpc(SetStock), sku="oil", quantity_milli=50_000_000)
+    group_buy = group_buy_env.create_group_buy(organizer_pieces=0)
+    group_buy_env.join(group_buy, cora=pieces)
+    assert group_buy_env.view_group_buy("cora", group_buy)["products"][0]["claimed_pieces"] == claimed
 
 
 def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: GroupBuyEnvironment) -> None:
@@ -520,3 +534,24 @@ def test_share_is_not_priced_as_a_listing_without_the_module(group_buy_env: Grou
     with without_hooks():
         group_buy_env.join(group_buy, cora=12)
     assert group_buy_env.get_share_order("cora", group_buy)["status"] == "rejected"
+
+
+def test_one_member_cannot_claim_more_than_the_supplier_has(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.create_group_buy()
+    group_buy_env.execute("anna", rpc(SetStock), sku="oil", quantity_milli=10_000)
+    group_buy_env.advance_time(1)
+    for pieces, claimed in ((12_000, 0), (121, 0), (120, 120)):
+        request_raw_share(group_buy_env, "cora", group_buy, ("oil", pieces))
+        assert group_buy_env.view_group_buy("bert", group_buy)["products"][0]["claimed_pieces"] == claimed
+
+
+def test_blocking_a_member_leaves_their_share_of_ordered_goods(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.create_group_buy()
+    group_buy_env.join(group_buy, cora=12, dora=12)
+    group_buy_env.net.offline.add("anna")
+    group_buy_env.close_group_buy(group_buy)
+    group_buy_env.execute("bert", rpc(BlockBuyer), buyer="cora")
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "requested"
+    group_buy_env.net.offline.remove("anna")
+    group_buy_env.advance_time(30)
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "accepted"

@@ -28,11 +28,11 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.rpc_schemas import CloseOrder, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.taxes.rpc_schemas import SetTaxRate
-from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
+from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport, RecordJournalEntry
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment, create_environment
 from tests.modules.group_buys.organizer_backup import back_up_organizer, restore_organizer
-from tests.shop.treasury.treasury_coop import appoint_treasurer
+from tests.shop.treasury.treasury_coop import appoint_treasurer, get_member_totals, publish_all_accounts, set_policy
 from tests.support.offline_cli import open_offline_cli
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
@@ -175,8 +175,12 @@ def test_late_and_mistyped_delivery_can_be_corrected(env: GroupBuyEnvironment) -
     assert get_shares(env) == [("accepted", "0.5", 110), ("shipped", "3.5", 7_700 + 700)]
 
 
-def test_organizer_can_pass_on_the_fee(env: GroupBuyEnvironment) -> None:
+@pytest.mark.parametrize("rules_version", [1, 2])
+def test_organizer_can_pass_on_the_fee(
+    env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch, rules_version: int
+) -> None:
     state = env.execute("bert", lambda _tx, context: context.require_state())
+    monkeypatch.setattr(type(state), "rules_version", property(lambda _: rules_version))
     state.policy_entries["fee_bp"] = PolicyEntry(500, 0, 0)
     state.__dict__.pop("policy", None)
     open_round(env)
@@ -189,7 +193,30 @@ def test_organizer_can_pass_on_the_fee(env: GroupBuyEnvironment) -> None:
     charged = env.execute("bert", lambda tx, _: tx.table(TreasurySaleTable).list_by_period(0, MAX_MONTH, "EUR"))
     assert len(charged) == 2
     for thread_id, sale in charged:
-        assert env.execute("bert", rpc(GetOrder), order=thread_id.hex())["coop_fee"]["minor"] == sale.share_fee_minor
+        fee = env.execute("bert", rpc(GetOrder), order=thread_id.hex())["coop_fee"]
+        assert (sale.share_fee_minor, sale.fee_minor) == (
+            (fee["minor"], 0) if rules_version == 1 else (0, fee["minor"])
+        )
+        assert not fee["payer_name"]
+
+
+def test_organizers_own_purchases_do_not_offset_the_fee(env: GroupBuyEnvironment) -> None:
+    set_policy(env.net, "fee_bp", 500)
+    import_list(env, oats={"title": "Oats", "price_minor": 1_001, **NET})
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="far foods", products=[])
+    act(env, schemas.JoinGroupBuy, "cora", pieces={"oats": 2})
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    own_round = env.create_group_buy()
+    env.join(own_round, bert=24)
+    env.close_group_buy(own_round)
+    for name in ("anna", "bert"):
+        (row,) = env.execute(name, rpc(ListOrders))["orders"]
+        env.execute(name, rpc(SubmitOrderAction), order=row["id"], action="confirm_payment", data={})
+    publish_all_accounts(env.post)
+    report = env.execute("dora", rpc(GetTreasuryReport))
+    assert [get_member_totals(report, name)["fee"] for name in ("anna", "bert")] == ["5.70 EUR", "1.00 EUR"]
+    assert not report["discrepancies"]
 
 
 def test_price_list_can_be_removed_once_the_order_is_sent(env: GroupBuyEnvironment) -> None:
