@@ -7,11 +7,13 @@ using integer arithmetic. Another measure, such as volume instead of weight, is 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from fractions import Fraction
 from functools import lru_cache, partial
 from math import ceil
+from typing import Any
 
 from msgspec import Struct, structs
 
@@ -25,7 +27,7 @@ from coopnode.modules.shopping.product_text import analyze_text
 from coopnode.node.catalog import unit_prices
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.search import tokenizer
-from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.decimals import Quantity, decode_decimal, round_half_up
 
 _MICRO_PER_MILLI = 1_000
 _MICRO_PER_PIECE = 1_000_000
@@ -307,7 +309,8 @@ def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAm
     priced = list[SupplyPriceTier]()
     if price := listing["price"]:
         prices = [price["minor"], *(minor for start, minor in listing.get("price_tiers", ()) if start <= quantity)]
-        priced.append(SupplyPriceTier(1, ceil(Fraction(quantity) * prices[-1] / listing.get("base_quantity", 1))))
+        amount_minor = round_half_up(Fraction(quantity) * prices[-1] / listing.get("base_quantity", 1))
+        priced.append(SupplyPriceTier(1, amount_minor))
     size = int(quantity * unit_micro) // _MICRO_PER_MILLI
     return PackOption(size, PackSizeSource.STATED, tuple(priced), bulk_quantity=quantity)
 
@@ -379,7 +382,7 @@ def _get_package_suffix_unit(name: str) -> str:
     return ""
 
 
-def count_pieces(listing: ListingView, required: RequiredAmount) -> int:
+def count_pieces(listing: Mapping[str, Any], required: RequiredAmount) -> int:
     """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
     contents = unit_prices.get_listing_amount(listing)
     if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.shopping.allergies import find_avoided_allergens
 from coopnode.modules.shopping.parser.parse import parse_list
 from coopnode.modules.shopping.recipe_lines import list_readings
 from tests.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
@@ -46,6 +47,17 @@ def wholefoods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingSce
     [
         ("muesli (nut allergy)", {"Nut-free muesli"}),
         ("muesli (Sam is allergic to sesame and nuts)", {"Nut-free muesli"}),
+        ("muesli (allergic to eggs, milk, and nuts)", {"Nut-free muesli"}),
+        ("muesli (nut, egg, and milk allergy)", {"Nut-free muesli"}),
+        ("muesli (allergic to kiwi and nuts)", {"Nut-free muesli"}),
+        ("muesli (nut and kiwi allergy)", {"Nut-free muesli"}),
+        ("muesli (Nuss- und Milchallergie)", {"Nut-free muesli"}),
+        ("muesli (allergie aux œufs, aux noix)", {"Nut-free muesli"}),
+        ("muesli (allergy - nuts)", {"Nut-free muesli"}),
+        ("muesli (allergy: milk; nuts)", {"Nut-free muesli"}),
+        ("muesli (nuts! Sam is very allergic)", {"Nut-free muesli"}),
+        ("muesli (almond allergy)", {"Nut-free muesli"}),
+        ("muesli (Haselnussallergie)", {"Nut-free muesli"}),
         ("muesli without nuts", {"Nut-free muesli"}),
         ("muesli (Nussallergie)", {"Nut-free muesli"}),
         ("muesli (allergique aux fruits à coque)", {"Nut-free muesli"}),
@@ -53,11 +65,27 @@ def wholefoods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingSce
         ("muesli (wheat allergy)", set()),
         ("muesli", {"Luxury muesli", "Fruit muesli", "Nut-free muesli"}),
         ("milk (nut allergy)", {"Lactose-free milk"}),
+        ("muesli (no dairy, almond is fine)", {"Luxury muesli", "Fruit muesli", "Nut-free muesli"}),
         ("milk without lactose", {"Lactose-free milk"}),
     ],
 )
 def test_declared_allergens_are_not_offered(wholefoods: ShoppingScenario, text: str, titles: set[str]) -> None:
     assert {product.best_offer.listing["title"] for product in wholefoods.match_text(text).products} == titles
+
+
+@pytest.mark.parametrize(
+    ("text", "allergens"),
+    [
+        ("1,5 l milk, egg allergy", {"eggs"}),
+        ("milk - allergic to sesame", {"sesame"}),
+        ("organic, whole milk (oat) (egg allergy)", {"eggs"}),
+        ("bread (sesame, egg) allergy", {"sesame", "eggs"}),
+        ("bread sesame allergy", {"sesame"}),
+        ("allergy tablets", set()),
+    ],
+)
+def test_product_name_is_not_taken_for_an_allergy(text: str, allergens: set[str]) -> None:
+    assert find_avoided_allergens(text) == allergens
 
 
 @pytest.mark.parametrize(

@@ -184,3 +184,15 @@ def test_us_site_labels_amounts_as_they_were_written() -> None:
     with i18n.use_country("US"):
         amounts = [labels.format_required_amount(pack_counts.get_required_amount(line)) for line in lines if line]
     assert amounts == ["1.5\u00a0lb", "1\u00a0gal"]
+
+
+@pytest.mark.parametrize(
+    ("milli", "price_minor", "amount_minor"), [(750, 119, 89), (250, 149, 37), (1_500, 599, 899), (750, 149, 112)]
+)
+def test_price_of_weighed_goods_is_rounded_as_in_the_cart(milli: int, price_minor: int, amount_minor: int) -> None:
+    required = pack_counts.get_required_amount(ShoppingListLine("", "onions", LineQuantity(milli, "LBR")))
+    price = {"minor": price_minor, "currency": "USD"}
+    listing = make_listing("Onions", unit="LBR", quantity_step=Decimal("0.25"), price=price)
+    pack = pack_counts.build_pack_option(listing, required)
+    assert pack is not None
+    assert [tier.price_minor for tier in pack.price_tiers] == [amount_minor]

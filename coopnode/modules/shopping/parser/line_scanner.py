@@ -176,6 +176,8 @@ class LineScanner:
         if self.words and self.words[-1].is_size and not self._is_complete_size(number):
             return self.keep_words(self.pos + 2)  # In "M8 x 40 - 50 pieces", keep only the size.
         unit = self.parse_unit(number.end)
+        if (unit is None or unit[0].unit.base_unit is BaseUnit.METER) and self._is_length(number):
+            return self.keep_words(number.end)
         if unit is not None and unit[0].unit.code != "C62":
             return self.parse_measure(number, unit, QuantityFactor(Fraction(1), is_multiplier=True))
         return self.consume_quantity(
@@ -405,12 +407,22 @@ class LineScanner:
         side = units.find_unit(self.peek(other.end)) if other else None
         return other.end + 1 if other and side is not None and side.unit.base_unit is BaseUnit.METER else 0
 
+    def _is_length(self, number: ParsedNumber) -> bool:
+        """Return whether *number* is a length, as in "#8 x 3 screws" or "20 2x6 x 12", unlike in "filters #4 x 2"."""
+        if not self.words or not self.words[-1].is_cross_section:
+            return False
+        if self.words[-1].key.startswith("#") and not lexicon.FASTENERS_WITH_LENGTH.isdisjoint(self.keys):
+            return True
+        has_count = any(not (factor.is_package or factor.is_measured) for factor in self.factors)
+        is_before_product = len(self.words) == 1 and number.end < len(self.keys)
+        return has_count or is_before_product or number.value.denominator > 1
+
     def _is_complete_size(self, number: ParsedNumber) -> bool:
         """Return whether the preceding words end in a full size ("M10 x 60", "50 mm"), making *number* a count."""
         if self.words[-1].key[0] == "m" and not lexicon.FASTENERS_WITHOUT_LENGTH.isdisjoint(self.keys):
             return lexicon.FASTENERS_WITH_LENGTH.isdisjoint(self.keys)  # "washers M8 x 100"
         if len(self.words) >= 3 and self.words[-2].key in lexicon.MULTIPLIERS:
-            return self.words[-3].key.startswith("m")
+            return self.words[-3].key.startswith("m") or self.words[-3].is_cross_section
         return (
             self.words[-1].has_length
             and number.value.denominator == 1

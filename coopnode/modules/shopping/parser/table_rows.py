@@ -46,11 +46,13 @@ def parse_table(lines: Sequence[str]) -> list[ShoppingListEntry]:
         delimited = [line for line in lines if delimiter in line]
         if len(delimited) < 2 or len(delimited) < len(lines) - 1:
             continue
-        cells = [_split_cells(line.strip("| "), delimiter) for line in delimited]
+        cells = [_split_cells(line, delimiter) for line in delimited]
         names = [_classify_header(cell) for cell in cells[0]]
         has_header = not {"item", "code"}.isdisjoint(names)
         if max(map(len, cells)) <= MAX_COLUMNS and (has_header or delimiter != ","):
-            return list(_rows_to_entries(names if has_header else [], cells[has_header:], delimited[has_header:]))
+            # A line above the header is the table's title.
+            body = lines[lines.index(delimited[0]) + 1 :] if has_header else lines
+            return list(_rows_to_entries(names if has_header else [], body, delimiter))
     matches = [_ITEM_AND_COUNT.fullmatch(line.strip()) for line in lines]
     if len(lines) < 2 or not all(matches):
         return []
@@ -60,12 +62,14 @@ def parse_table(lines: Sequence[str]) -> list[ShoppingListEntry]:
     ]
 
 
-def _rows_to_entries(
-    names: Sequence[str], rows: Sequence[Sequence[str]], lines: Sequence[str]
-) -> Iterator[ShoppingListEntry]:
-    for cells, line in zip(rows, lines, strict=True):
+def _rows_to_entries(names: Sequence[str], lines: Sequence[str], delimiter: str) -> Iterator[ShoppingListEntry]:
+    for line in lines:
         if not any(map(str.isalnum, line)):
             continue  # The rule below a header.
+        if delimiter not in line:  # An item that was added by hand, or has no quantity.
+            yield ShoppingListEntry(line, line)
+            continue
+        cells = _split_cells(line, delimiter)
         labeled = list(zip(names, cells, strict=False)) if names else _infer_columns(cells)
         phrase = [cell for column in _PHRASE_COLUMNS for name, cell in labeled if name == column and cell]
         phrase += [f"({cell})" for name, cell in labeled if name == "note" and any(map(str.isalpha, cell))]
@@ -73,6 +77,7 @@ def _rows_to_entries(
 
 
 def _split_cells(line: str, delimiter: str) -> list[str]:
+    line = line.strip("| ")
     cells = (
         next(csv.reader([line], delimiter=delimiter, skipinitialspace=True)) if '"' in line else line.split(delimiter)
     )

@@ -73,12 +73,18 @@ class ListToken:
         return _SIZE.fullmatch(self.key) is not None
 
     @property
+    def is_cross_section(self) -> bool:
+        """Whether this is a size that a length may follow: the gauge "#8", or the board "2x6"."""
+        return _CROSS_SECTION.fullmatch(self.key) is not None
+
+    @property
     def has_length(self) -> bool:
         """Whether the token ends in a length unit. If so, a number after "x" is a count, as in "20 mm x 3"."""
         return _LENGTH.search(self.key) is not None
 
 
 _SIZE = re.compile(r"[mø]?[0-9][0-9.,/]*(?:mm|cm|\"|'')?|mm|cm|zoll|inch|\"", re.IGNORECASE)
+_CROSS_SECTION = re.compile(r"#[0-9]{1,2}|[0-9]{1,2}(?:/[0-9])?[x×](?:[1-9]|1[0-2])")
 _LENGTH = re.compile(r"(?:mm|cm|zoll|inch|\"|'')$")
 
 

@@ -122,6 +122,22 @@ def test_table_rows_become_lines(table: str) -> None:
     assert all(line.raw in table for line in lines)
 
 
+@pytest.mark.parametrize(
+    ("text", "items"),
+    [
+        ("milk\t2\neggs\t12\nbread", ["milk", "eggs", "bread"]),
+        ("milk;2\nbread\neggs;12", ["milk", "bread", "eggs"]),
+        ("bread\nmilk|2\neggs|12", ["bread", "milk", "eggs"]),
+        ("item,qty\nmilk,2\nbread\neggs,12", ["milk", "bread", "eggs"]),
+        ("Saturday market\nitem,qty\nmilk,2\neggs,12", ["milk", "eggs"]),
+        ("Shopping list:\nmilk\t2\neggs\t12", ["milk", "eggs"]),
+        ("milk\t2\neggs\t12\nThanks!", ["milk", "eggs"]),
+    ],
+)
+def test_line_without_delimiter_is_kept_unless_it_names_no_item(text: str, items: list[str]) -> None:
+    assert parse_items(text) == items
+
+
 def test_table_may_have_unit_and_note_columns() -> None:
     (line,) = parse_list("Produkt\tAnzahl\tEinheit\tPreis\nSchrauben M6x20\t50\tStück\tmax 10 €")
     assert (line.words, line.note) == ("Schrauben M6x20", "max 10 €")
