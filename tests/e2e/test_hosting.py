@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -16,6 +17,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.runtime.control_client import SocketRpcClient
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
+from tests.support.cli_runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
@@ -158,6 +160,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     browser = FormClient()
     browser.open(host.cli_json("host", "login", "mill")["url"])
     browser.submit_form("/login")
+    assert "Your host created a login link" in browser.open("/at/mill/admin")
     browser.open("/at/mill/admin/move")
     target, form = browser.find_form("/admin/move")
     file = tmp_path / "shop.coopnode"
@@ -188,6 +191,43 @@ def test_hosted_seller_exports_shop_without_help_from_host(
         wait_until(lambda: len(search_listings(other, "jug")) == 3, "the other member to receive the third jug")
     finally:
         self_hosted.kill()
+
+
+@pytest.mark.parametrize("is_same_host", [True, False])
+def test_seller_is_hosted_again_after_host_loses_their_data(
+    start_shop: Callable[[str], ShopProcess], tmp_path: Path, *, is_same_host: bool
+) -> None:
+    host = start_shop("harbour")
+    other = start_shop("baker")
+    create_coop([host, other])
+    tenant = host.cli_json("host", "add", "mill")
+    hosted = ShopProcess(host.home / "hosted" / "mill")
+    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
+    hosted.cli("stock", "add", "P1", "Blue jug", "--price", "18.50", "--quantity", "3")
+    wait_until(lambda: "is kept by" in hosted.cli("status"), "the seller's backup")
+    sale = hosted.cli_json("order", "create", "P1=1", "--paid", "--handed-over")
+    host.stop()
+    shutil.rmtree(host.home / "hosted")
+    host.start()
+
+    new_host = host if is_same_host else other
+    assert "no hosted seller named" in new_host.try_cli("host", "start", "mill").stderr
+    hosted = ShopProcess(new_host.home / "hosted" / "mill")
+    terminal = NodeCli(tmp_path)
+    terminal.home = hosted.home
+    restored = terminal.invoke("recover", "--yes", "--from", other.url, stdin=tenant["recovery_key"] + "\n")
+    assert restored.exit_code == 0, restored.output
+    new_host.cli("host", "start", "mill")
+
+    (row,) = new_host.cli_json("host", "list")["sellers"]
+    assert (row["member"], row["status"]) == (tenant["member"], "active")
+    browser = FormClient()
+    browser.open(new_host.cli_json("host", "login", "mill")["url"])
+    browser.submit_form("/login")
+    assert browser.url.startswith(f"{new_host.url}/at/mill/admin")
+    assert hosted.rpc("order.show", order=sale["id"], side="seller")["number"] == sale["number"]
+    hosted.cli("stock", "add", "P2", "Green jug", "--price", "19.50")
+    wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
 
 
 def is_running(shop: ShopProcess) -> bool:

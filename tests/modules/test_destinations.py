@@ -20,6 +20,7 @@ from coopnode.common.features import get_index
 from coopnode.common.setting_definitions import AfterRecovery
 from coopnode.modules.goal_rooms import calendar
 from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl
+from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
 from coopnode.modules.punchout import service as punchout
 from coopnode.node.governance.members.keys import recover_keys
 from coopnode.node.governance.members.rpc_schemas import RecoverKeys
@@ -165,6 +166,21 @@ def test_account_without_a_password_is_listed_and_can_be_removed(context: NodeCo
     context.write(destinations.decide, context, [ids["Account of miller: owner"]], [ids["Account of thief: owner"]])
     assert context.database.read(users.find_user, "thief") is None
     assert not context.database.read(destinations.is_under_review)
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_host_is_told_that_hosted_shops_need_their_own_recovery(context: NodeContext, is_damaged: bool) -> None:
+    registry = TenantRegistry(context.data_dir)
+    registry.save(HostedTenant("pottery", registry.get_data_dir("pottery"), "ab" * 20))
+    if is_damaged:
+        (context.data_dir.path / "hosted" / "pottery.json").write_text("{")
+    [(description, key_id)] = start_review(context).items()
+    assert description.endswith("until its seller uses their own recovery key: pottery")
+    with pytest.raises(NodeError, match="stop it under Hosted shops"):
+        context.write(destinations.decide, context, [], [key_id])
+    context.write(destinations.decide, context, [key_id], [])
+    assert not context.database.read(destinations.is_under_review)
+    assert registry.list_names() == ["pottery"]
 
 
 def test_disabled_modules_hide_nothing(context: NodeContext) -> None:

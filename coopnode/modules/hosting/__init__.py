@@ -23,5 +23,5 @@ MODULE = Module(
     entry_panels=["invitation"],
     providers={"service": {"hosting": "service:HostingService"}},
     operations={"operations": ["host"]},
-    hooks={"hooks": ["list_obligations", "list_tasks", "run_maintenance"]},
+    hooks={"hooks": ["list_destinations", "list_obligations", "list_tasks", "run_maintenance"]},
 )

@@ -10,6 +10,7 @@ from typing import Any
 import click
 from msgspec import structs
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.tenants import (
@@ -156,13 +157,24 @@ def start_tenant(
 ) -> None:
     """Start a seller's node, optionally with new limits.
 
-    Prompts for the passphrase if the keys are encrypted.
+    Prompts for the passphrase if the keys are encrypted. After a lost disk, first restore the seller with
+    `coopnode --home DATA_DIRECTORY/hosted/SELLER recover`.
     """
-    tenant = _load_tenants(state).get_unless_moved(seller)
+    tenants = _load_tenants(state)
+    data_dir = tenants.get_data_dir(seller)
+    is_restored = seller not in tenants.list_names() and data_dir.exists()
+    if is_restored:
+        tenants.check_name_available(seller)
+        data_dir.lock().release()  # fails if it runs as a node of its own
+    else:
+        tenants.get_unless_moved(seller)
     client = _require_running_node(state)
+    key_passphrase = get_key_passphrase(data_dir)
+    if is_restored:
+        tenants.save(HostedTenant(seller, data_dir, _load_member_id(data_dir, key_passphrase)))
     allowed = None if domains is None else tuple(domains.replace(",", " ").split())
-    client.execute(schemas.StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
-    _wait_for_tenant(tenant)
+    client.execute(schemas.StartTenant(seller, key_passphrase, max_listings, max_disk_mb, allowed))
+    _wait_for_tenant(tenants.get(seller))
     _print_result(f"The node of '{seller}' is running.", {"seller": seller, "status": "active"})
 
 
@@ -229,7 +241,6 @@ def import_tenant(
 ) -> None:
     """Import a seller from another host under the name SELLER."""
     from coopnode.node.runtime.archives import archive
-    from coopnode.node.state import keystore
 
     tenants = _load_tenants(state)
     client = _require_running_node(state)
@@ -239,7 +250,7 @@ def import_tenant(
     archive.import_node(file, code, data_dir, max_disk_mb or DEFAULT_MAX_DISK_MB)
     try:
         key_passphrase = get_key_passphrase(data_dir)
-        member = keystore.load_keys(data_dir.keys, key_passphrase).identity.member_id.hex()
+        member = _load_member_id(data_dir, key_passphrase)
         tenants.save(
             HostedTenant(
                 seller,
@@ -285,6 +296,12 @@ def remove_tenant(state: CliContext, seller: str, *, force: bool) -> None:
 def _load_tenants(state: CliContext) -> TenantRegistry:
     state.data_dir.check_exists()
     return TenantRegistry(state.data_dir)
+
+
+def _load_member_id(data_dir: DataDirectory, key_passphrase: str | None) -> str:
+    from coopnode.node.state import keystore
+
+    return keystore.load_keys(data_dir.keys, key_passphrase).identity.member_id.hex()
 
 
 def _require_running_node(state: CliContext) -> SocketRpcClient:

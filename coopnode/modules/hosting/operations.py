@@ -19,7 +19,7 @@ from coopnode.node.governance.members.rpc_schemas import CreateInvitation, JoinC
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.runtime.https import addresses
 from coopnode.node.runtime.node_runtime import NodeRuntime
-from coopnode.node.runtime.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
+from coopnode.node.runtime.rpc_schemas import Acknowledgment, CreateLoginLinkForHost, GetStatus, LoginLink
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext, open_context
 from coopnode.node.state.rpc import node_operation, query
@@ -129,7 +129,7 @@ async def create_login(node: NodeRuntime, request: rpc_schemas.CreateTenantLogin
         raise InvalidInputError("The node of '{name}' is not running. Start it first.", name=tenant.name)
     for _ in range(STARTUP_POLLS):
         if (client := await asyncio.to_thread(SocketRpcClient.find, tenant.data_dir)) is not None:
-            login = CreateLoginLink(request.username, request.is_invitation)
+            login = CreateLoginLinkForHost(request.username, request.is_invitation)
             link = await asyncio.to_thread(client.execute, login)
             link.urls = link.urls[-1:]  # the first is the tenant's own port, which only this machine can reach
             return link

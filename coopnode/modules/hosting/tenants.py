@@ -72,9 +72,13 @@ class TenantRegistry:
     def __init__(self, host: DataDirectory) -> None:
         self._path = host.path / TENANTS_DIR
 
+    def list_names(self) -> list[str]:
+        """Return the tenants' names in order, without reading their settings."""
+        return [path.stem for path in sorted(self._path.glob("*.json"))]
+
     def list_all(self) -> list[HostedTenant]:
         """Return all tenants, sorted by name."""
-        return [self.get(path.stem) for path in sorted(self._path.glob("*.json"))]
+        return [self.get(name) for name in self.list_names()]
 
     def get(self, name: str) -> HostedTenant:
         """Return a tenant. Raises NotFoundError, or NodeError if its settings are unreadable."""
