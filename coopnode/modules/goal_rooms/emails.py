@@ -9,6 +9,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from coopnode.common.i18n import _, parse_locale, use_locale
+from coopnode.common.money import format_money, parse_price
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.confirmations import CONFIRMATION_EVENT, VALID_DAYS, read_code
@@ -131,12 +132,14 @@ def _build_confirmation(
     if fields is None or loaded is None or (item := loaded.room.items.get(bytes.fromhex(fields["key"]))) is None:
         return None
     seller = CatalogReader(tx, context).get_member_name(get_party_member_id(item.author))
+    amount, currency = fields["total"].split()
+    total_minor = parse_price(amount, currency, decimal=".")
     section = EmailSection(
         lines=[
             _("Nothing is ordered until you confirm. The link works for {days} days.", days=VALID_DAYS),
             _("Do not forward this email."),
         ],
-        totals=[EmailRow(_("Total"), fields["total"], is_total=True)],
+        totals=[EmailRow(_("Total"), format_money(total_minor, currency), is_total=True)],
         button=EmailLink(_("Review and confirm"), f"{room_url}?tab=offers&confirmation={notice.event_id}"),
     )
     content = EmailContent(_("Confirm your order from {name}", name=seller), [section])

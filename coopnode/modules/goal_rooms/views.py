@@ -46,6 +46,7 @@ from coopnode.protocol.goal_rooms.models import (
     is_visitor_party,
 )
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
+from coopnode.shop.orders.descriptions import translate_deposits
 
 MAX_CHAT_MESSAGES = 500
 """Only the latest messages are shown."""
@@ -378,19 +379,20 @@ class _RoomSerializer:
             total = offers.estimate_total(self._tx, self._context, self._room, item, offer)
             currency = offer.currency
             fee_minor = total.total_minor - sum(line.due_minor for line in total.lines)
+            translated_lines = translate_deposits(line.quoted for line in total.lines)
             yield schemas.RoomOfferSchema(
                 **self._get_common_fields(item),
                 seller=get_party_member_id(item.author).hex(),
                 text=item.get("text", ""),
                 lines=tuple(
                     schemas.OfferLineSchema(
-                        title=line.quoted["title"],
+                        title=translated["title"],
                         quantity=str(line.quoted["quantity"]),
                         unit_label=describe_sale_unit(line.quoted),
                         total=PriceSchema.from_minor(line.due_minor, currency),
                         weight_tolerance_bp=line.quoted.get("weight_tolerance_bp", 0),
                     )
-                    for line in total.lines
+                    for line, translated in zip(total.lines, translated_lines, strict=True)
                 ),
                 shipping=None if offer.delivery is None else PriceSchema.from_minor(fee_minor, currency),
                 total=PriceSchema.from_minor(total.total_minor, currency),

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from coopnode.common.units import BaseUnit
 from coopnode.modules.rfqs.item_text import ItemParts, split_item
 from coopnode.modules.rfqs.rpc_schemas import RfqAnswer
+from coopnode.modules.shopping.pack_counts import count_pieces, get_required_amount
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.node.catalog.unit_prices import get_listing_amount, get_measure_unit, get_pack_amount, parse_title_amount
 from coopnode.protocol.decimals import Quantity, decode_decimal
@@ -75,7 +76,10 @@ def compute_needed_quantity(item: RequestedItem, line: QuoteLine) -> NeededQuant
         if size is not None and size[0] is unit and size[1]:
             return NeededQuantity(round(Fraction(wanted_micro, size[1]), 3))
     if unit is BaseUnit.PIECE:
-        return NeededQuantity(Fraction(wanted_micro, _MICRO), is_certain=not get_measure_unit(line))
+        pieces = count_pieces(line, get_required_amount(parsed))
+        has_unread_number = pieces == 1 and any(map(str.isdigit, line["title"]))
+        is_certain = not (get_measure_unit(line) or has_unread_number)
+        return NeededQuantity(Fraction(wanted_micro, _MICRO * pieces), is_certain=is_certain)
     return NeededQuantity(max(count, Fraction(wanted_micro, _MICRO)), is_certain=False)
 
 

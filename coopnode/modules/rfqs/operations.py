@@ -62,8 +62,11 @@ def add_rfq(tx: Transaction, context: NodeContext, request: schemas.AddRfq) -> s
 
 
 def remove_rfq(tx: Transaction, context: NodeContext, request: schemas.RemoveRfq) -> PublishResult:
-    """Withdraw a request for quotation by its key or title."""
-    for key in (request.rfq.encode(), postings.derive_rfq_key(request.rfq)):
+    """Withdraw a request for quotation by its key, its title or the line that posted it."""
+    keys = [request.rfq.encode(), postings.derive_rfq_key(request.rfq)]
+    if line := parse.parse_line(request.rfq):
+        keys.append(postings.derive_rfq_key(line.words or line.code))
+    for key in keys:
         if own_records.get_own_record(tx, context, RFQ, key):
             own_records.publish_records(tx, context, [(RFQ, key, None)])
             return PublishResult(get_publication_status(tx, context))

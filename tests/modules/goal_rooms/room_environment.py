@@ -98,9 +98,9 @@ class RoomEnvironment:
 
         return to_plain_data(context.database.read(show))
 
-    def add_product(self, name: str, sku: str, price_minor: int) -> None:
+    def add_product(self, name: str, sku: str, price_minor: int, **extra: int) -> None:
         """Publish a product whose price includes 19 % tax."""
-        fields = {"price_minor": price_minor, "currency": "EUR", "tax_bp": 1_900, "tax_included": True}
+        fields = {"price_minor": price_minor, "currency": "EUR", "tax_bp": 1_900, "tax_included": True, **extra}
         self.net.run_operation(
             name, rpc(AddListing), sku=sku, listing={"title": sku.upper(), **fields}, quantity_milli=100_000
         )

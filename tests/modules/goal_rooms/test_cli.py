@@ -43,6 +43,16 @@ def test_room_with_a_shorter_title_does_not_capture_a_prefix(room_env: RoomEnvir
     assert "Several rooms" in solar.invoke("room", "comment", "solar", "Secret").stderr
 
 
+def test_room_is_dated_in_the_shops_time_zone(room_env: RoomEnvironment) -> None:
+    solar = open_offline_cli(room_env, "solar")
+    run_ok(solar, "room", "add", "Roof", "--prospect", "Gil", "--goal", "Grow")
+    days = set()
+    for zone in ("Pacific/Kiritimati", "Pacific/Pago_Pago"):  # 25 hours apart, and so never on the same day
+        run_ok(solar, "config", "set", "time_zone", zone)
+        days.update(re.findall(r"opened on (\S+)", run_ok(solar, "room", "show", "Roof")))
+    assert len(days) == 2
+
+
 def test_seller_runs_a_room_on_the_command_line(room_env: RoomEnvironment, tmp_path: Path) -> None:
     room_env.add_product("solar", "crm", 1_190_000)
     solar = open_offline_cli(room_env, "solar")

@@ -12,6 +12,7 @@ from coopnode.common.i18n import translate_message, use_locale
 from coopnode.common.permissions import Role
 from coopnode.modules.goal_rooms import actions, guests, service, steps
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, GetCalendarUrl, GetRoom, ResetGuestLink, ShowGuestLink
+from coopnode.modules.goal_rooms.seats import load_guest_token
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart.checkout import submit_buyer_event
@@ -27,9 +28,10 @@ from tests.modules.goal_rooms.selling import (
     make_offer,
     open_for_prospect,
 )
+from tests.shop.taxes.sample_shops import place_in_texas
 from tests.support.admin_session import log_in_as
 from tests.support.guest_browser import hidden_fields
-from tests.support.html_pages import parse_page
+from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 
@@ -166,6 +168,7 @@ async def test_prospect_is_invited_and_orders_only_through_their_address(room_en
         email, link = get_latest_email(room_env, "confirm_order")
         code = hidden_fields(parse_page(await node.get(link)))["confirmation"]
         assert (email.recipient.address, list_sales(room_env)) == (GIL["email"], [])
+        assert "Total: €100.00" in email.body["text"]
         for _ in range(2):
             assert (await accept(confirmation=code)).status == 303
         assert [sale["status"] for sale in list_sales(room_env)] == ["accepted"]
@@ -295,3 +298,19 @@ def test_offer_is_canceled_only_as_a_whole(
     assert get_sale(room_env, room)["total"] == sale["total"]
     room_env.post.execute("solar", submit_buyer_event, **event, fields={"lines": [[0, 100], [1, 1]]})
     assert [order["status"] for order in list_sales(room_env)] == ["canceled"]
+
+
+async def test_offer_page_uses_the_buyers_words_and_the_shops_country(room_env: RoomEnvironment) -> None:
+    place_in_texas(room_env.net, "solar", "bakery")
+    room_env.add_product("solar", "juice", 220, deposit_minor=15)
+    room = open_for_prospect(room_env)
+    make_offer(room_env, room, "juice: 2 x 2 EUR", delivery_date="2030-03-01")
+    make_offer(room_env, room, "juice: 6 x 2 EUR", shipping="3")
+    async with serve_member(room_env.net, "solar") as node:
+        token = await node.node.read(load_guest_token, node.node.context, bytes.fromhex(room), PROSPECT)
+        page = HtmlPage((await node.get(f"/room/{token}?tab=offers", headers={"Accept-Language": "de"})).text)
+    assert "Pfand: " in page.text
+    assert "Abholtag" in page.text
+    # A pickup's address is optional, so only the shipped offer has a country.
+    selected = [attributes["value"] for tag, attributes in page.tags if tag == "option" and "selected" in attributes]
+    assert [country for country in selected if country] == ["US"]

@@ -55,3 +55,10 @@ def test_responses_are_listed_and_unknown_members_rejected(tmp_path: Path) -> No
     assert "0 requests received." in member.invoke("rfq", "quotes").stdout
     assert "does not exist" in member.run_failing("rfq", "quote", "7c1f9a02", "--line", "1", "19%", "1", "50")
     assert "does not exist" in member.run_failing("rfq", "close", "7c1f9a02")
+
+
+def test_request_is_withdrawn_by_the_line_that_posted_it(tmp_path: Path) -> None:
+    member = NodeCli(tmp_path).init_node()
+    assert member.invoke("rfq", "add", "200 kg rye").exit_code == 0
+    assert member.invoke("rfq", "remove", "200 kg rye").exit_code == 0
+    assert member.run_json("rfq", "list")["rfqs"] == []

@@ -28,7 +28,7 @@ _VERDICTS = {
 
 
 def format_day(at_ms: int | None) -> str:
-    """Format a date as YYYY-MM-DD, or return "" for None."""
+    """Format an entered date, which is the same in every time zone, as YYYY-MM-DD. Return "" for None."""
     from datetime import UTC, datetime
 
     try:
@@ -37,12 +37,17 @@ def format_day(at_ms: int | None) -> str:
         return "out of range"
 
 
+def format_local_day(at_ms: int) -> str:
+    """Return the day of a timestamp in the shop's time zone."""
+    return output.format_time(at_ms)[:10]
+
+
 def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
     """Print the whole goal room."""
-    output.print_line(f"{room.title} (room {room.room[:KEY_LENGTH]}), opened on {format_day(room.created_ms)}")
+    output.print_line(f"{room.title} (room {room.room[:KEY_LENGTH]}), opened on {format_local_day(room.created_ms)}")
     for outcome in filter(None, (*room.earlier_outcomes, room.outcome)):
         label = "Closed" if outcome is room.outcome else f"Earlier goal '{outcome.goal}' closed"
-        _print_text(f"{label} on {format_day(outcome.at_ms)}, {outcome.result.replace('_', ' ')}", outcome.reason)
+        _print_text(f"{label} on {format_local_day(outcome.at_ms)}, {outcome.result.replace('_', ' ')}", outcome.reason)
     if room.status == "closed":
         output.print_line("Propose a next goal to the same people with `coopnode room propose`.")
     if not room.is_active:
@@ -69,7 +74,9 @@ def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
         _print_heading("Messages")
         for message in room.messages[-max_messages:]:
             _print_text(f"{output.format_time(message.at_ms)[:16]} {message.author}", message.text)
-    rejected = [(item.author, format_day(item.at_ms), item.reason, item.commitment) for item in room.rejected_changes]
+    rejected = [
+        (item.author, format_local_day(item.at_ms), item.reason, item.commitment) for item in room.rejected_changes
+    ]
     _print_table("Rejected entries", ("author", "date", "reason", "commitment"), rejected)
 
 
@@ -114,7 +121,7 @@ def _print_revisions(room: schemas.RoomResponse) -> None:
     for revision in room.revisions:
         verb = "deleted" if revision.is_deletion else "changed"
         label = revision.label or revision.key[:KEY_LENGTH]
-        _print_text(f"{format_day(revision.at_ms)} {revision.author} {verb} the {revision.kind}", label)
+        _print_text(f"{format_local_day(revision.at_ms)} {revision.author} {verb} the {revision.kind}", label)
         for name, value in revision.previous.items():
             text = format_day(value) if isinstance(value, int) and name.endswith("_ms") else str(value or "empty")
             _print_text(f"  {name.removesuffix('_ms')} was", text)

@@ -13,7 +13,7 @@ import click
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.cli import room_actions, room_output
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
-from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day
+from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, format_local_day
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
@@ -172,7 +172,7 @@ def _print_guests(response: schemas.HostedGuestList) -> None:
             guest.room[:KEY_LENGTH],
             guest.title,
             guest.status,
-            format_day(guest.created_ms),
+            format_local_day(guest.created_ms),
             guest.email,
         )
         for guest in response.guests
