@@ -254,6 +254,13 @@ def test_large_uploads_are_allowed_only_for_admin(reverse_proxy: ReverseProxy) -
     )  # Reaches the node, which requires a login.
 
 
+def test_large_uploads_reach_the_admin_api(reverse_proxy: ReverseProxy) -> None:
+    large = b"0" * 4 * 1024 * 1024
+    headers = {"Content-Type": "application/json"}
+    status, _ = reverse_proxy.request("/api/v1/admin/product-images", headers=headers, body=large)
+    assert status == 401  # The node asks for a token.
+
+
 def test_event_stream_is_not_buffered(reverse_proxy: ReverseProxy) -> None:
     status, line = reverse_proxy.request("/api/v1/changes", headers={"Accept": "text/event-stream"})
     assert (status, line[:4]) == (200, "id: ")

@@ -140,7 +140,7 @@ UPDATE_PRODUCT = _declare(
 )
 DELETE_PRODUCT = _declare(
     "delete_product", "DELETE /products/{sku:.+}", [RemoveListing],
-    "Delete a product and its stock.", schemas.DeletedProduct,
+    "Delete a product with its stock and photos.", schemas.DeletedProduct,
 )
 ADD_IMAGE = _declare(
     "add_image", "POST /product-images", [AddListing],

@@ -69,7 +69,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, ItemMarkdown, OrderQuery, SubmitOrderAction
 from coopnode.shop.orders.schemas import InvoiceFileRequest, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import status as payment_status
@@ -360,7 +360,7 @@ def track_goods(call: ApiCall, body: object) -> AbstractContextManager[None]:
     needed = Counter[str]()
     if at_ms and isinstance(body, schemas.NewOrderInput):
         for item in body.items:
-            needed[item.sku] += int(validate_item_quantity(decode_decimal(item.quantity)) * 1_000)
+            needed[item.sku] += int(validate_item_quantity(item.quantity) * 1_000)
     elif at_ms:
         order = order_operations.load_order(call.tx, bytes.fromhex(call.order_id))
         needed.update({line.quoted["sku"]: 0 for line in order.lines})
@@ -442,10 +442,18 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
     fields = msgspec.structs.asdict(body)
     del fields["occurred_at_ms"]
-    prices = {item.sku: item.price_minor for item in body.items if item.price_minor is not None}
-    if any(item.price_minor != prices.get(item.sku) for item in body.items):
-        raise InvalidInputError("Enter each product only once.")
-    order = call.execute(CreateOrder(**fields, prices=prices))
+    # An order has one line for each SKU. It gets the highest price, and the lower ones become discounts.
+    prices: dict[str, int] = {}
+    for item in body.items:
+        if item.price_minor is not None:
+            prices[item.sku] = max(item.price_minor, prices.get(item.sku, 0))
+    markdowns = []
+    for item in (item for item in body.items if item.sku in prices):
+        if item.price_minor is None:
+            raise InvalidInputError("Give every item of '{sku}' a price, or none.", sku=truncate_input(item.sku))
+        if amount_minor := prices[item.sku] - item.price_minor:
+            markdowns.append(ItemMarkdown(item.sku, decode_decimal(_check_quantity(item.quantity)), amount_minor))
+    order = call.execute(CreateOrder(**fields, prices=prices, markdowns=tuple(markdowns)))
     return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
 
 

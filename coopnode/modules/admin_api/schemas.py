@@ -131,7 +131,7 @@ class AdminProduct(StockLevel, frozen=True, kw_only=True):
             "returns with an import that is `complete`, or that has its title and price."
         ),
     ]
-    images: Annotated[list[HexHash], describe_field("The images uploaded in the admin pages. The API keeps them.")]
+    images: Annotated[list[HexHash], describe_field("Uploaded photos. Changing other fields keeps them.")]
 
 
 class DeletedProduct(ApiResponse, frozen=True, kw_only=True):
@@ -236,7 +236,8 @@ class ImportInput(AdminInput, frozen=True, kw_only=True):
     content: Annotated[
         str,
         describe_field(
-            "The file as text, not base64, such as CSV with columns `sku,price,quantity`. The request may have 8 MB. "
+            "The file as text, not base64, such as CSV with columns `sku,price,quantity`, or NDJSON with a "
+            "product's `sku` and `listing` on each line. The request may have 8 MB. "
             "Quantities are what is for sale: send shelf counts to `POST /stock` with the reason `count`."
         ),
     ]
@@ -329,7 +330,7 @@ class AdminOrderListRequest(OrderCriteria, frozen=True, kw_only=True):
 class BulkActionInput(OrderCriteria, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A step for the orders that match. At least one filter or `orders` is required."""
 
-    action: BulkStep
+    action: Annotated[BulkStep, describe_field("`credit` issues the credit notes that are due.")]
     orders: (
         Annotated[tuple[str, ...], Meta(min_length=1, max_length=MAX_BULK_ORDERS, description="Order IDs or numbers.")]
         | None
@@ -378,7 +379,9 @@ class AdminOrderPage(CursorPage, frozen=True, kw_only=True):
 class LineInput(AdminInput, frozen=True, kw_only=True):
     """A quantity of an order line."""
 
-    line: Annotated[Natural, describe_field("`line` of the order line.")]
+    line: Annotated[
+        Natural, describe_field("`line` of the order line. Deposits follow their goods: list one only in a return.")
+    ]
     quantity: _QuantityInput
 
 
@@ -469,7 +472,8 @@ class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fie
         Natural | None,
         describe_field(
             "The unit price that you charged, gross or net like the line's `unit_price`. "
-            "Default: the current price. Needs customer_prices:write."
+            "Default: the current price. Needs customer_prices:write. Items of one SKU become one line, and a return "
+            "credits their average price. To avoid that, send each price as its own order."
         ),
     ] = None
 
@@ -490,8 +494,11 @@ class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
     paid_by: Annotated[ManualMethod, describe_field("How they paid, with `is_paid`.")] = ""
     note: Annotated[str, describe_field("The customer's wishes, for the packer and the driver.")] = ""
-    account: Annotated[str, describe_field("A company whose trade account applies.")] = ""
-    discount: Annotated[str, describe_field("Such as 3.00 or 10%. Needs customer_prices:write.")] = ""
+    account: Annotated[str, describe_field("The name or ID of a trade account, as in `coopnode customer list`.")] = ""
+    discount: Annotated[
+        str,
+        describe_field("Such as 10%, or 3.00: before tax in the US and Canada. Needs customer_prices:write."),
+    ] = ""
     certificate: Annotated[
         str, describe_field("The number of a tax exemption certificate. In the EU, needs customer_prices:write.")
     ] = ""
@@ -564,7 +571,9 @@ class PaymentInput(AmountInput, frozen=True, kw_only=True):
     currency: Annotated[str | None, describe_field("Default: the order's.")] = None
     method: Annotated[str | None, describe_field("Such as `cash`.")] = None
     paid_ms: Natural | None = None
-    payment_id: Annotated[str | None, describe_field("The bank's or provider's ID. It is recorded only once.")] = None
+    payment_id: Annotated[str | None, describe_field("The bank's or provider's ID. An order records it only once.")] = (
+        None
+    )
 
 
 class RefundInput(PaymentInput, frozen=True, kw_only=True):

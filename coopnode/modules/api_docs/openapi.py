@@ -237,6 +237,7 @@ def _build_order_webhook(schema: Json) -> Json:
     }
     return {
         "summary": "An order has changed.",
+        "description": "Check `type` first: `test` and `notification` events have the same headers, but no order.",
         "parameters": [_build_header_param(name, text) | {"required": True} for name, text in headers.items()],
         "requestBody": {"required": True, "content": {JSON: {"schema": schema}}},
         "responses": {"2XX": {"description": "Received. Any other response is retried."}},

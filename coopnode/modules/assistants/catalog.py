@@ -12,6 +12,7 @@ from coopnode.common.schemas import MAX_LIMIT, Json
 from coopnode.modules.assistants.permalinks import format_variant_id, parse_variant_id
 from coopnode.modules.assistants.schemas import CatalogLookup, CatalogRequest, CatalogSearch, ProductLookup
 from coopnode.node.catalog import product_details, variants
+from coopnode.node.catalog.absences import SellerAbsence
 from coopnode.node.catalog.categories.tree import parse_category_id
 from coopnode.node.catalog.listing_links import get_image_path, get_listing_path
 from coopnode.node.catalog.listing_views import ListingView, require_price, to_priced_record
@@ -165,6 +166,10 @@ class UcpCatalog:
             terms += f", sold in multiples of {listing['quantity_step']}"
         if "weight_tolerance_bp" in listing:
             terms += ", billed by final weight"
+        absence = listing.get("absence", "")
+        takes_orders = absence in ("", SellerAbsence.AWAY)
+        if absence:
+            terms += ", but the seller is away" + (" and will answer late" if takes_orders else " and takes no orders")
         metadata: Json = {"quantity": lot_size, "tax_included": is_gross, "deposit": deposit_minor}
         for name in (_DETAILS if is_detailed else _TERMS).intersection(listing):
             metadata[name] = listing.get(name)
@@ -175,7 +180,7 @@ class UcpCatalog:
             "description": {"plain": terms},
             "url": self.site_url + get_listing_path(listing),
             "price": {"amount": _compute_lot_price(listing), "currency": currency},
-            "availability": {"available": not variants.is_sold_out(listing)},
+            "availability": {"available": takes_orders and not variants.is_sold_out(listing)},
             "seller": {"name": listing["member_name"]},
             "metadata": metadata,
         }

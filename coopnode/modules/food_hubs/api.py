@@ -15,7 +15,7 @@ from coopnode.node.server.middleware import responses
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.publisher import PublisherPhase
 from coopnode.node.storage import Transaction
-from coopnode.shop.imports.exporters.models import ExportSeller
+from coopnode.shop.imports.exporters.models import ExportSeller, has_unit_price
 from coopnode.shop.imports.exporters.operations import InventorySnapshot
 from coopnode.shop.imports.formats.exporters import dfc
 from coopnode.shop.imports.models import ImportedListing
@@ -40,7 +40,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         version = head.head_id, visibility.tag, visibility.shows_member(context.member_id), seller, currency
         etag = responses.compute_etag(repr(version).encode())
         if etag not in bodies:
-            listings = _select_listings(InventorySnapshot(tx, context, is_published=True), visibility, seller, currency)
+            snapshot = InventorySnapshot(tx, context, is_published=True, adds_default_tax=True)
+            listings = _select_listings(snapshot, visibility, seller, currency)
             body = "".join(dfc.write_catalog(listings, seller)).encode()
             bodies.clear()
             bodies[etag] = body, responses.gzip_body(body)
@@ -84,11 +85,7 @@ def _select_listings(
     """Yield what buyers see and has an exact unit price in *currency*. OFN would sell the rest at wrong prices."""
     for row in snapshot:
         listing = row.listing
-        is_priced = (
-            "price_minor" in listing
-            and listing["currency"] == currency
-            and not listing["price_minor"] % listing.get("base_quantity", 1)
-        )
+        is_priced = "price_minor" in listing and listing["currency"] == currency and has_unit_price(listing)
         if is_priced and visibility.shows_listing(bytes.fromhex(seller.member), row.sku, listing):
             urls = [f"{seller.url}/images/{digest.hex()}" for digest in listing.get("images", ())]
             urls += listing.get("image_urls", ())

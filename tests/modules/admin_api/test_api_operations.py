@@ -351,11 +351,27 @@ async def test_final_weight_of_imported_goods(market: OrderEnvironment) -> None:
         await shop.server.node.execute(UpdateProducts(["cheddar"], "set_tolerance", ""))
         await shop.json("POST /imports", {"content": content, "confirm": True})
         assert "weight_tolerance_bp" not in (await shop.json("GET /products/cheddar"))["listing"]
-        refused = await shop.call("POST /orders", {"items": [{"sku": "cheddar", "quantity": "0.372"}]})
-        assert "Enter 0.5 instead" in refused.json()["detail"]
         result = await shop.server.node.execute(UpdateProducts(["cheddar", "bag"], "set_tolerance", "15"))
         assert result.updated_skus == ["cheddar"]
         assert (await shop.json("GET /products/cheddar"))["listing"]["weight_tolerance_bp"] == 1_500
+
+
+async def test_till_receipt_is_recorded_whatever_the_rules_for_online_orders(market: OrderEnvironment) -> None:
+    product = {"title": "Can", "price_minor": 399, "currency": "EUR", "tax_bp": 700}
+    async with serve_shop(market) as shop:
+        await shop.json("PUT /products/can", product | {"min_quantity": 6, "quantity_step": 6})
+        await shop.json("PUT /products/nuts", product | {"unit": "KGM", "quantity_step": "0.25"})
+        await shop.json("PUT /stock/nuts", {"available": False})
+        items = [
+            {"sku": "can", "quantity": 2, "price_minor": 399},
+            {"sku": "nuts", "quantity": "0.37", "price_minor": 1_000},
+            {"sku": "can", "quantity": 1, "price_minor": 200},
+        ]
+        receipt = {"items": items, "is_paid": True, "is_handed_over": True}
+        order = await shop.json("POST /orders", receipt)
+        assert (order["status"], order["total"]["minor"]) == ("completed", 798 + 370 + 200)
+        refused = await shop.call("POST /orders", receipt | {"items": [{"sku": "can", "quantity": "0.5"}]})
+        assert "whole units" in refused.json()["detail"]
 
 
 async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market: OrderEnvironment) -> None:
@@ -386,7 +402,7 @@ async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market:
 
 
 async def test_new_order_takes_every_field_of_the_form(market: OrderEnvironment) -> None:
-    elsewhere = {"idempotency_key", "prices"}  # in a header, and in the items
+    elsewhere = {"idempotency_key", "prices", "markdowns"}  # in a header, and in the items
     assert set(CreateOrder.__struct_fields__) - set(schemas.NewOrderInput.__struct_fields__) == elsewhere
     order = {"items": [{"sku": "flour", "quantity": 53}], "note": "Call first"}
     async with serve_shop(market) as shop:

@@ -162,3 +162,14 @@ async def test_index_leads_to_resources_that_name_a_typo(net: InMemoryCoop) -> N
         response = await scene.node.request("POST", index["actions"]["checkout"], json=body)
         assert response.status == 400
         assert "'orders[0].items[0].quantiy'. Did you mean 'quantity'?" in response.json()["detail"]
+
+
+def test_bulk_action_names_the_step_for_credit_notes() -> None:
+    action = openapi.build_openapi("1")["components"]["schemas"]["BulkActionInput"]["properties"]["action"]
+    assert "`credit` issues the credit notes" in action["description"]
+
+
+def test_order_webhook_mentions_the_events_without_an_order() -> None:
+    description = openapi.build_openapi("1")["webhooks"]["order"]["post"]["description"]
+    assert "`test`" in description
+    assert "`notification`" in description
