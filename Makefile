@@ -230,6 +230,7 @@ simulations: venv ## run the network simulations with up to 10,000 nodes (half a
 
 .PHONY: format
 format: venv ## format the code and apply automatic lint fixes
+	$(BIN)/ruff format --quiet .
 	$(BIN)/ruff check --quiet --fix .
 	$(BIN)/ruff format --quiet .
 
