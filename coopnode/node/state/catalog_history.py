@@ -137,6 +137,11 @@ def ignore_epochs_before(tx: Transaction, epoch: int) -> None:
         tx.meta.set_int(_MIN_EPOCH_KEY, epoch)
 
 
+def has_ignored_epochs(tx: Transaction) -> bool:
+    """Return whether the heads of an earlier key are no longer merged."""
+    return tx.meta.get_int(_MIN_EPOCH_KEY) > 0
+
+
 def has_history(tx: Transaction) -> bool:
     """Return whether this database has ever held its member's catalog."""
     return tx.own_heads.get_last_id() is not None or bool(tx.meta.list_names(_FLOOR_PREFIX))

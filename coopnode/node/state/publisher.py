@@ -467,9 +467,9 @@ class CatalogPublisher:
             catalog_history.queue_derived_edits(tx, [(PROFILE, PROFILE_KEY, profile)])
         current_epoch = tx.meta.get_int("own_epoch")
         drafts = self._apply_edits(tx) if tx.pending_edits.count() else {}
-        for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
-            if own_head.stream.number not in drafts and own_head.version.epoch < current_epoch:
-                drafts[own_head.stream.number] = _StreamDraft(tx.catalogs.get_or_create_stream(own_head.stream))
+        for number in OWN_STREAMS:
+            if number not in drafts and self._needs_new_epoch(tx, number, current_epoch):
+                drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))
         published = []
         for number, draft in sorted(drafts.items()):
             previous = self.get_own_head(tx, number)
@@ -526,6 +526,13 @@ class CatalogPublisher:
         return max(own_epoch, tx.meta.get_int("own_epoch"), self.keys.identity.current.epoch)
 
     # Internals
+
+    def _needs_new_epoch(self, tx: Transaction, number: int, epoch: int) -> bool:
+        """Return whether a stream has to be signed although nothing in it has changed."""
+        if (head := self.get_own_head(tx, number)) is not None:
+            return head.version.epoch < epoch
+        # A thief may have published in a stream that we have never used.
+        return self.keys.identity.current.era > 0 and catalog_history.has_ignored_epochs(tx)
 
     def _has_profile(self, tx: Transaction) -> bool:
         is_pending = tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]

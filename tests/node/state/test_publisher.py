@@ -17,8 +17,8 @@ from coopnode.node.state import fork_report, high_water_mark, keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import MAX_MERGE_WAIT_MS, NUMBER_SERIES_KEY, HaltReason, PublisherPhase
 from coopnode.node.storage import StorageError, Transaction
-from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
-from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS
+from coopnode.protocol.catalog.head import ZERO_HASH, StreamId, StreamVersion
+from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS, STREAM_MEMBERS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import MINUTE_US, FakeClock, InMemoryCoop, get_head_versions, sign_head
 from tests.support.rpc import rpc
@@ -374,6 +374,23 @@ def test_key_recovery_takes_nothing_from_a_running_thief(trio: InMemoryCoop) -> 
     trio.connect("anna")
     assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles() == {"flour": "first"}
     assert not trio["anna"].context.database.read(fork_report.load_report).has_other_copy
+
+
+def test_key_recovery_empties_a_stream_that_only_the_thief_has_used(trio: InMemoryCoop) -> None:
+    def read_account() -> bytes | None:
+        stream = StreamId(trio["anna"].context.member_id, STREAM_MEMBERS)
+        return trio["bert"].context.database.read(lambda tx: tx.catalogs.get(stream, "account", b"forged"))
+
+    start_duplicates(trio)
+    trio.clock.tick()
+    trio["copy"].context.write(lambda tx: tx.pending_edits.add([("account", b"forged", b"\x80")]))
+    trio.publish_listings("copy", {"flour": "of the thief"})
+    assert read_account() is not None
+    trio.stop("copy")
+    trio.connect("anna")
+    trio.run_operation("anna", rpc(RotateKey), recovery_key=keystore.format_recovery_key(trio.recovery_seeds["anna"]))
+    trio.connect("anna")
+    assert read_account() is None
 
 
 def test_only_the_sheet_overrides_the_copy_that_replaced_our_key(trio: InMemoryCoop) -> None:
