@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.config import load_config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.runtime.control_client import SocketRpcClient
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
@@ -80,11 +81,14 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     host = start_shop("harbour")
     other = start_shop("baker")
     create_coop([host, other])
+    host.cli("config", "set", "country", "CA")
     tenant = host.cli_json("host", "add", "mill", "--name", "Mill Street Pottery")
     assert tenant["url"].startswith(f"{host.url}/at/mill/login/")
     # Until then, logging in leads to the page that waits for admission.
     hosted = ShopProcess(host.home / "hosted" / "mill")
     wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
+
+    assert load_config(DataDirectory(hosted.home).config).country == "CA"
 
     browser = FormClient()
     browser.open(tenant["url"])

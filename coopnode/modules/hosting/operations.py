@@ -40,7 +40,7 @@ async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_s
     async with supervisor.lock:
         supervisor.tenants.check_name_available(name)
         data_dir = supervisor.tenants.get_data_dir(name)
-        settings = {key: getattr(node.context.config, key) for key in ("currency", "time_zone")}
+        settings = {key: getattr(node.context.config, key) for key in ("currency", "country", "time_zone", "language")}
         created = await asyncio.to_thread(
             new_node.create_node, data_dir, request.passphrase, name=request.shop_name or name, **settings
         )
