@@ -19,6 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode.common.config import HTTPS_AUTO
+from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.node.catalog.change_feed import ChangeFeed
@@ -243,6 +244,11 @@ class NodeRuntime:
                 coop.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
             )
             await self._discovery.start()
+
+    def list_task_problems(self) -> list[Message]:
+        """Return the cause and the remedy for a failed scheduled backup and for each stalled background task."""
+        failures = [] if self.backups.failure is None else [self.backups.failure.warning]
+        return [*failures, *(task.warning for task in self.context.tasks.list_stalled())]
 
     def dial_now(self) -> None:
         """Dial the missing peers without waiting for their backoff."""

@@ -110,7 +110,7 @@ class ControlOperations:
             url=node.url,
             is_searchable=node.indexer.searchable_seq >= last_change_seq,
             warnings=await self._metrics.list_warnings(),
-            stalled_tasks=[str(task.warning) for task in node.context.tasks.list_stalled()],
+            stalled_tasks=[str(problem) for problem in node.list_task_problems()],
             transfers=transfers,
             forwarded_queries=dict(node.forwarder.counts),
             restrictions=await peer_status.get_restrictions(node),

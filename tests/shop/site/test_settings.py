@@ -18,6 +18,8 @@ from coopnode.node.runtime.backups import files, status
 from coopnode.node.runtime.connectivity import report as connectivity
 from coopnode.node.runtime.rpc_schemas import GetProfile
 from coopnode.node.runtime.settings import SettingsService, revert_trial
+from coopnode.node.server.control_operations import ControlOperations
+from coopnode.node.server.shutdown import ShutdownController
 from coopnode.node.state.keystore import format_recovery_key
 from coopnode.shop.notifications.channels import send_test_notification
 from coopnode.shop.notifications.scheduler import run_notification_scheduler
@@ -233,6 +235,8 @@ async def test_failed_backup_is_shown_until_one_succeeds(
     node.node.settings.reload()
     await member.post_form("/admin/settings/backups/create")
     assert "usb does not exist" in (await member.get("/admin")).text
+    report: Any = await ControlOperations(node.node, ShutdownController()).dispatch("status", {})
+    assert "usb does not exist" in report.runtime.stalled_tasks[0], "these make `doctor` fail"
     (tmp_path / "usb").mkdir()
     await member.post_form("/admin/settings/backups/create")
     assert "usb does not exist" not in (await member.get("/admin")).text

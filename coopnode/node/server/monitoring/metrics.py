@@ -64,10 +64,8 @@ class MetricsCollector:
         )
 
     async def list_warnings(self) -> list[str]:
-        """Return warnings for the operator: why the node is not ready, reverse proxy problems and failed backups."""
-        failure = self._node.backups.failure
-        backup_warnings = [] if failure is None else [str(failure.warning)]
-        return [*await self._readiness.list_node_problems(), *self._get_proxy_warnings(), *backup_warnings]
+        """Return warnings for the operator: why the node is not ready, and reverse proxy problems."""
+        return [*await self._readiness.list_node_problems(), *self._get_proxy_warnings()]
 
     def _get_proxy_warnings(self) -> Iterator[str]:
         if self.request_metrics.untrusted_proxy:

@@ -44,8 +44,7 @@ class NodeNotices(Struct, frozen=True):
 
 def get_node_notices(node: NodeRuntime) -> NodeNotices:
     """Return the notices for `admin/node_notices.html`."""
-    problems = [] if node.backups.failure is None else [node.backups.failure.warning]
-    problems += [task.warning for task in node.context.tasks.list_stalled()]
+    problems = node.list_task_problems()
     try:
         pending = [SETTINGS[name].label for name in node.settings.list_pending()]
     except NodeError as error:  # the file was edited by hand, and the next start would fail
