@@ -600,12 +600,14 @@ class ConsensusEngine:
             double_votes.load_pairs(validation.tx),
             *(calls.list_double_confirmations() for calls in self._calls_cache[1].values()),
         )
+        online_since_ms = self._publisher.state.first_contact_us // 1_000 or validation.now_ms
         candidates = mempool.iter_candidate_actions(
             validation,
             evidence,
             lambda: chain(
                 self.ballot_counter.iter_count_actions(validation), self.trustee_service.iter_step_actions(validation)
             ),
+            {self._member_id: online_since_ms},
         )
         candidates = chain(candidates, self._get_early_counts(validation), self._get_silent_actions(validation, rounds))
         return mempool.select_actions(state, candidates, block_context, partial(mempool.set_action_aside, validation))

@@ -6,7 +6,7 @@ See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import TypeVar
 
@@ -90,9 +90,13 @@ def iter_candidate_actions(
     validation: ValidationContext,
     evidence: Iterable[tuple[SignedStatement, SignedStatement]],
     get_count_actions: Callable[[], Iterable[Action]],
+    online_since_ms: Mapping[bytes, int],
 ) -> Iterator[Action]:
-    """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order."""
-    yield from _iter_key_actions(validation)
+    """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order.
+
+    *online_since_ms* tells, where that is known, when a member's node came online and could use a new key.
+    """
+    yield from _iter_key_actions(validation, online_since_ms)
     for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE, statements.READY, statements.RENAME):
         for statement in validation.iter_statements(kind.encode(), kind):
             yield {"kind": kind, "statement": statement.signed.to_bytes()}
@@ -119,7 +123,7 @@ def iter_candidate_actions(
         yield {"kind": "attest", "attestations": [statement.signed.to_bytes()]}
 
 
-def _iter_key_actions(validation: ValidationContext) -> Iterator[Action]:
+def _iter_key_actions(validation: ValidationContext, online_since_ms: Mapping[bytes, int]) -> Iterator[Action]:
     """Yield block actions for the members' key changes that no block records yet.
 
     Conflicting key changes by one member are left out, because a vote must decide between them.
@@ -129,12 +133,14 @@ def _iter_key_actions(validation: ValidationContext) -> Iterator[Action]:
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
         log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
-        if log and not _awaits_count(validation, entry.member_id, log[0].statement_id):
+        if log and not _awaits_count(
+            validation, entry.member_id, log[0].statement_id, online_since_ms.get(entry.member_id, 0)
+        ):
             yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
 
 
-def _awaits_count(validation: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
-    """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
+def _awaits_count(validation: ValidationContext, member_id: bytes, key_change_id: bytes, online_ms: int) -> bool:
+    """Return whether the member has a ballot in an uncounted poll that closed before they could use their new key.
 
     Recording the key would void a ballot that they can no longer cast again, only because the count is late. For a
     former member, that is true of open polls too. But a key change that voids a `rekey` never waits, or a thief could
@@ -144,7 +150,7 @@ def _awaits_count(validation: ValidationContext, member_id: bytes, key_change_id
     if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
         return False
     key_change = validation.tx.gossip_items.get_by_id(key_change_id)
-    changed_ms = 0 if key_change is None else key_change.received_ms
+    changed_ms = max(online_ms, 0 if key_change is None else key_change.received_ms)
     has_left = validation.coop.is_former_member(member_id)
     return any(
         ballot.member_id == member_id

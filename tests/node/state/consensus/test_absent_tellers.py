@@ -13,6 +13,7 @@ from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.messaging.addresses_and_relays import list_shareable_urls
 from coopnode.node.runtime.liveness import report as liveness_report
+from coopnode.node.state.keystore import format_recovery_key
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -456,6 +457,33 @@ def test_ballot_outlasts_a_new_key_while_the_count_waits(net: InMemoryCoop, minu
     outcome = state.outcomes[bytes.fromhex(poll_id)]
     assert (outcome.result, outcome.voters) == ("passed", 3)
     assert state.members[net["cora"].member_id].epoch > 0
+
+
+@pytest.mark.usefixtures("short_periods")
+@pytest.mark.parametrize("name", NAMES[:3])
+@pytest.mark.parametrize("starts_alone", [False, True])
+def test_ballot_outlasts_a_move_that_ends_after_the_close(net: InMemoryCoop, name: str, *, starts_alone: bool) -> None:
+    net.create_coop(*NAMES[:3])
+    poll_id = open_poll(net, window_ms=2 * MINUTE_MS)
+    cast_ballots(net, poll_id, anna="no", bert="yes", cora="yes")
+    net.stop(name)
+    net.offline = {name}
+    net.start(name)
+    net.run_operation(name, rpc(RotateKey), recovery_key=format_recovery_key(net.recovery_seeds[name]))
+    if not starts_alone:
+        net.stop(name)
+    wait_minutes(net, 3)
+    if not starts_alone:
+        net.start(name)
+    net.offline = set()
+    net.connect(name)
+
+    wait_minutes(net, 22)
+
+    state = get_coop_state(net, "bert")
+    outcome = state.outcomes[bytes.fromhex(poll_id)]
+    assert (outcome.result, outcome.voters) == ("passed", 3)
+    assert state.members[net[name].member_id].epoch > 0
 
 
 def test_application_outlasts_a_holiday_although_the_other_nodes_are_off_at_night(
