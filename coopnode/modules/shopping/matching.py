@@ -13,7 +13,6 @@ from functools import partial
 
 from msgspec import Struct, structs
 
-from coopnode.common.regions import list_official_languages
 from coopnode.modules.shopping import allergies, food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
 from coopnode.modules.shopping.match_models import (
@@ -34,6 +33,7 @@ from coopnode.modules.shopping.proposal import ScoredProduct, propose_product, r
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search.seller_context import list_title_languages
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.seller_share import share_first_page
 from coopnode.node.storage import Transaction
@@ -229,10 +229,7 @@ def _load_listing(catalog: CatalogReader, offer: OfferHit) -> ListingView | None
     listing = catalog.get_listing(offer.member_id, offer.sku)
     if listing is None or "language" in listing:
         return listing
-    profile = catalog.get_profile(offer.member_id)
-    languages = list_official_languages(profile.get("country", ""))
-    spoken = [tag.partition("-")[0] for tag in profile.get("languages", ())]
-    languages = tuple(language for language in spoken if language in languages) or tuple(spoken) or languages
+    languages = list_title_languages(catalog.get_profile(offer.member_id))
     return {**listing, "language": languages[0]} if len(languages) == 1 else listing
 
 

@@ -16,11 +16,11 @@ from contextlib import suppress
 import msgspec
 
 from coopnode import __version__
-from coopnode.node.catalog.categories.classifier import CategoryMappings
 from coopnode.node.catalog.search import documents
+from coopnode.node.catalog.search.seller_context import SellerContext
 
 log = logging.getLogger(__name__)
-_Request = tuple[bytes, list[tuple[bytes, bytes]], list[tuple[tuple[str, ...], tuple[str, ...]]]]
+_Request = tuple[bytes, list[tuple[bytes, bytes]], list[tuple[tuple[str, ...], tuple[str, ...]]], bool]
 
 
 class AnalysisProcess:
@@ -31,16 +31,17 @@ class AnalysisProcess:
         self._has_failed = False
 
     def build_documents(
-        self, member_id: bytes, rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings
+        self, member_id: bytes, rows: Sequence[tuple[bytes, bytes]], seller: SellerContext
     ) -> list[str]:
         """Like `documents.build_documents`."""
+        request = member_id, list(rows), list(seller.mappings.items()), seller.writes_compounds
         try:
-            if not self._has_failed and (answer := self._ask((member_id, list(rows), list(mappings.items())))):
+            if not self._has_failed and (answer := self._ask(request)):
                 return answer.decode().split("\t")
         except OSError as error:
             log.warning("The process that analyzes listings has failed, so the node does that itself: %s", error)
             self._has_failed = True
-        return documents.build_documents(member_id, rows, mappings)
+        return documents.build_documents(member_id, rows, seller)
 
     def stop(self) -> None:
         """End the child, if there is one."""
@@ -73,8 +74,9 @@ def _serve() -> None:
     for line in sys.stdin.buffer:
         answer = ""
         with suppress(Exception):  # The node repeats the batch to find the listing and report the reason.
-            member_id, rows, mappings = msgspec.json.decode(line, type=_Request)
-            answer = "\t".join(documents.build_documents(member_id, rows, dict(mappings)))
+            member_id, rows, mappings, writes_compounds = msgspec.json.decode(line, type=_Request)
+            seller = SellerContext(dict(mappings), writes_compounds)
+            answer = "\t".join(documents.build_documents(member_id, rows, seller))
         sys.stdout.buffer.write(answer.encode() + b"\n")
         sys.stdout.buffer.flush()
 

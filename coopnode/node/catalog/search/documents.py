@@ -21,7 +21,6 @@ from coopnode.common.unicode import normalize_visible
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import product_identity, unit_prices
 from coopnode.node.catalog.categories.classifier import (
-    NO_MAPPINGS,
     CategoryMappings,
     classify_category,
     classify_listing,
@@ -30,6 +29,7 @@ from coopnode.node.catalog.categories.classifier import (
 from coopnode.node.catalog.categories.tree import CategoryPath
 from coopnode.node.catalog.search import ranking, title_terms, tokenizer
 from coopnode.node.catalog.search.measures import parse_measure
+from coopnode.node.catalog.search.seller_context import NO_CONTEXT, SellerContext
 from coopnode.protocol.catalog.moderation import compute_fingerprints
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -167,15 +167,15 @@ _encode_document = msgspec.json.Encoder().encode
 
 
 def build_documents(
-    member_id: bytes, rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings = NO_MAPPINGS
+    member_id: bytes, rows: Sequence[tuple[bytes, bytes]], seller: SellerContext = NO_CONTEXT
 ) -> list[str]:
     """Return the JSON index documents for a seller's listings, given as (key, encoded value).
 
-    *mappings* are the seller's choices of co-op categories. Raises ProtocolError if any listing is invalid.
+    Raises ProtocolError if any listing is invalid.
     """
     entries = _start_documents(member_id, rows)
     for (document, listing), digests in zip(
-        entries, _pair_digests(rows, [entry[1] for entry in entries], mappings), strict=True
+        entries, _pair_digests(rows, [entry[1] for entry in entries], seller), strict=True
     ):
         document.digest, document.text_digest = digests
         for fingerprint in compute_fingerprints(listing.title, listing.gtin):
@@ -183,8 +183,8 @@ def build_documents(
         if (visible_title := normalize_visible(listing.title)) != listing.title:
             document.terms += " #" + compute_fingerprints(visible_title)[0].hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
-    _add_titles(entries, mappings)
-    for add in (_add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
+    _add_titles(entries, seller)
+    for add in (_add_descriptions, partial(_add_category, seller.mappings), _add_prices, _add_product):
         for document, listing in entries:
             add(document, listing)
     return [_encode_document(document).decode() for document, _ in entries]
@@ -203,14 +203,14 @@ def build_quick_documents(member_id: bytes, rows: Sequence[tuple[bytes, bytes]])
 
 
 def reprice_documents(
-    previous: Iterable[IndexDocument], rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings
+    previous: Iterable[IndexDocument], rows: Sequence[tuple[bytes, bytes]], seller: SellerContext
 ) -> list[str | None]:
     """Like `build_documents`, from a seller's *previous* documents. Gives None for a listing whose text has changed."""
     by_digest = {document.text_digest: document for document in previous}
     listings = _decode_listings(rows)
     results: list[str | None] = []
     for (key, _), listing, (digest, text_digest) in zip(
-        rows, listings, _pair_digests(rows, listings, mappings), strict=True
+        rows, listings, _pair_digests(rows, listings, seller), strict=True
     ):
         if (document := by_digest.get(text_digest)) is None or document.key[MEMBER_ID_BYTES:] != key:
             results.append(None)
@@ -223,14 +223,14 @@ def reprice_documents(
     return results
 
 
-def compute_digests(rows: Iterable[tuple[bytes, bytes]], mappings: CategoryMappings) -> list[int]:
+def compute_digests(rows: Iterable[tuple[bytes, bytes]], seller: SellerContext) -> list[int]:
     """Return a 64-bit hash of all that each listing's document depends on."""
-    salt = sha256(repr(sorted(mappings.items())).encode()).digest()[:8]
+    salt = sha256(repr((sorted(seller.mappings.items()), seller.writes_compounds)).encode()).digest()[:8]
     return [int.from_bytes(sha256(b"%b%b\0%b" % (salt, key, value)).digest()[:8]) for key, value in rows]
 
 
 def _pair_digests(
-    rows: Sequence[tuple[bytes, bytes]], listings: Sequence[SearchableListing], mappings: CategoryMappings
+    rows: Sequence[tuple[bytes, bytes]], listings: Sequence[SearchableListing], seller: SellerContext
 ) -> Iterable[tuple[int, int]]:
     """Return the `digest` and the `text_digest` of each listing."""
     # A high deposit adds a term, which repricing would neither add nor remove.
@@ -238,7 +238,7 @@ def _pair_digests(
         (key, _encode_document(listing if listing.has_high_deposit else structs.replace(listing, price_minor=None)))
         for (key, _), listing in zip(rows, listings, strict=True)
     ]
-    return zip(compute_digests(rows, mappings), compute_digests(texts, mappings), strict=True)
+    return zip(compute_digests(rows, seller), compute_digests(texts, seller), strict=True)
 
 
 def _decode_listings(rows: Iterable[tuple[bytes, bytes]]) -> list[SearchableListing]:
@@ -272,7 +272,8 @@ def _start_documents(
     return entries
 
 
-def _add_titles(entries: Iterable[tuple[IndexDocument, SearchableListing]], mappings: CategoryMappings) -> None:
+def _add_titles(entries: Iterable[tuple[IndexDocument, SearchableListing]], seller: SellerContext) -> None:
+    mappings = seller.mappings
     for document, listing in entries:
         foods = get_shelved_foods(
             listing.category, classify_category(listing.category, mappings)[:2] if mappings else ()
@@ -281,7 +282,7 @@ def _add_titles(entries: Iterable[tuple[IndexDocument, SearchableListing]], mapp
         document.title = " ".join(words)
         document.brevity = _encode_brevity(length)
         document.terms += terms
-        if listing.language in title_terms.COMPOUNDING_LANGUAGES:
+        if listing.language in title_terms.COMPOUNDING_LANGUAGES or (seller.writes_compounds and not listing.language):
             document.suffixes = document.title[::-1]
 
 

@@ -20,7 +20,6 @@ import tantivy
 from tantivy import Document, Query
 
 from coopnode.common.errors import NodeError
-from coopnode.node.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.node.catalog.models import (
     ListingHit,
     ListingHits,
@@ -45,6 +44,7 @@ from coopnode.node.catalog.search.documents import (
 from coopnode.node.catalog.search.executor import SearchExecutor
 from coopnode.node.catalog.search.ranking import SCORE_SCALE
 from coopnode.node.catalog.search.ranking_context import RankingContext
+from coopnode.node.catalog.search.seller_context import NO_CONTEXT, SellerContext
 from coopnode.node.catalog.search.tokenizer import normalize_code
 from coopnode.node.catalog.search.vocabulary import Vocabulary
 from coopnode.node.catalog.seller_share import get_seller_share, share_first_page
@@ -138,7 +138,7 @@ class SearchIndex:
         records: Iterable[tuple[bytes, bytes]],
         *,
         is_new: bool,
-        mappings: CategoryMappings = NO_MAPPINGS,
+        seller: SellerContext = NO_CONTEXT,
         on_error: Callable[[bytes, Exception], None] = lambda *_: None,
         build: DocumentBuilder | None = None,
     ) -> int:
@@ -153,12 +153,12 @@ class SearchIndex:
         skipped_count = 0
         for rows in iter(lambda: list(islice(remaining, _BATCH_SIZE)), []):
             try:
-                documents = build(rows) if build else search_documents.build_documents(member_id, rows, mappings)
+                documents = build(rows) if build else search_documents.build_documents(member_id, rows, seller)
             except Exception:
                 documents = []
                 for row in rows:
                     try:
-                        documents += search_documents.build_documents(member_id, [row], mappings)
+                        documents += search_documents.build_documents(member_id, [row], seller)
                     except Exception as error:
                         on_error(row[0], error)
             if not is_new:
@@ -180,7 +180,7 @@ class SearchIndex:
             self._delete(engine.match_terms(KEY, terms))
 
     def retain_listings(
-        self, member_id: bytes, start: str, end: str | None, rows: Mapping[bytes, bytes], mappings: CategoryMappings
+        self, member_id: bytes, start: str, end: str | None, rows: Mapping[bytes, bytes], seller: SellerContext
     ) -> RangeDifference:
         """Keep only the full documents of *rows* in a part of a member's catalog, and return what is then missing.
 
@@ -189,10 +189,10 @@ class SearchIndex:
         """
         positions = engine.match_range(POSITION, _to_position(start), None if end is None else _to_position(end) - 1)
         part = engine.combine([engine.match_term(SELLER, member_id.hex()), positions])
-        return self._run_guarded(lambda _: self._retain(member_id, part, rows, mappings))
+        return self._run_guarded(lambda _: self._retain(member_id, part, rows, seller))
 
     def _retain(
-        self, member_id: bytes, part: Query, rows: Mapping[bytes, bytes], mappings: CategoryMappings
+        self, member_id: bytes, part: Query, rows: Mapping[bytes, bytes], seller: SellerContext
     ) -> RangeDifference:
         searcher = self._vocabulary.searcher
         limit = 2 * len(rows) + 1
@@ -205,7 +205,7 @@ class SearchIndex:
             self._delete(engine.combine([part, engine.match_term(TERMS, QUICK_TERM)]))
         if not indexed:
             return RangeDifference(list(rows.items()), [])
-        digests = search_documents.compute_digests(rows.items(), mappings)
+        digests = search_documents.compute_digests(rows.items(), seller)
         missing = [row for row, digest in zip(rows.items(), digests, strict=True) if indexed.pop(digest, None) is None]
         outdated = {bytes(searcher.doc(address)[KEY][0])[MEMBER_ID_BYTES:] for address in indexed.values()}
         self.remove_listings(member_id, outdated)

@@ -245,6 +245,8 @@ class SearchIndexer:
             self._stock_indexer.apply_change(stream, changed.get(STOCK), profile_changed=PROFILE in changed, seq=seq)
             listings = changed.get(LISTING, CollectionChanges())
             complete_seq = min(self._seq, seq - 1)
+            if PROFILE in changed:
+                self._listings.apply_profile(stream, complete_seq)
             self._listings.apply_change(stream, listings, complete_seq, is_behind=len(self._jobs) > MAX_QUEUED_CHANGES)
             if listings.put or listings.removed:
                 self._request_commit()

@@ -20,19 +20,20 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.common.environment import Environment
-from coopnode.node.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.node.catalog.categories.mappings import load_mappings
 from coopnode.node.catalog.search import documents
 from coopnode.node.catalog.search.analysis_cache import AnalysisCache
 from coopnode.node.catalog.search.analysis_process import AnalysisProcess
 from coopnode.node.catalog.search.index import DocumentBuilder, SearchIndex
+from coopnode.node.catalog.search.seller_context import NO_CONTEXT, SellerContext, list_title_languages
 from coopnode.node.catalog.search.stock_indexer import WorkSteps
+from coopnode.node.catalog.search.title_terms import COMPOUNDING_LANGUAGES
 from coopnode.node.catalog.skipped_records import SkippedRecords
 from coopnode.node.storage import Database, Transaction
 from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.node.storage.trie.scan import ScanBatch
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import CATEGORY, LISTING
+from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, PROFILE_KEY, try_decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
 
 STEP_LISTINGS = 500
@@ -74,6 +75,8 @@ class ListingIndexer:
         self._uncommitted: set[StreamId] = set()
         """Catalogs whose next sweep step would not see all their documents."""
         self._remap_due_s: dict[StreamId, float] = {}
+        self._writes_compounds: dict[StreamId, bool] = {}
+        """By catalog, as of the last change to its profile in this run."""
         self._analysis = AnalysisProcess()
 
     @property
@@ -105,7 +108,14 @@ class ListingIndexer:
         elif changes.put or changes.removed:
             self._uncommitted.add(stream)
             self._index.remove_listings(stream.member_id, [*changes.removed, *changes.put])
-            self._add(stream, changes.put.items(), self._load_mappings(stream))
+            self._add(stream, changes.put.items(), self._load_seller(stream))
+
+    def apply_profile(self, stream: StreamId, complete_seq: int) -> None:
+        """Request a sweep if a changed profile may affect how its seller's titles are read."""
+        writes_compounds = self._load_seller(stream).writes_compounds
+        if self._writes_compounds.get(stream) != writes_compounds:
+            self._writes_compounds[stream] = writes_compounds
+            self.request_sweep(stream, complete_seq, is_remap=True)
 
     def request_sweep(
         self, stream: StreamId, complete_seq: float, prefixes: Iterable[str] = ("",), *, is_remap: bool = False
@@ -170,12 +180,12 @@ class ListingIndexer:
         def build_full(rows: Sequence[tuple[bytes, bytes]]) -> list[str]:
             nonlocal analyzed_count
             self._database.pause_for_other_threads()
-            reused = documents.reprice_documents(previous, rows, mappings) if previous else []
+            reused = documents.reprice_documents(previous, rows, seller) if previous else []
             results = list(filter(None, reused))
             if rest := [row for row, document in zip_longest(rows, reused) if document is None]:
                 analyzed_count += len(rest) if changed else 0  # New listings were counted in advance.
                 builder = self._analysis if analyzed_count >= MIN_BULK_LISTINGS else documents
-                results += builder.build_documents(member_id, rest, mappings)
+                results += builder.build_documents(member_id, rest, seller)
             built.extend(results)
             return results
 
@@ -187,12 +197,12 @@ class ListingIndexer:
         for prefix in sorted(sweep.prefixes):
             while start is not None and (start := max(start, prefix)).startswith(prefix):
                 rows, end = self._database.read(_scan_listings, stream, start, 1 if prefix else STEP_LISTINGS)
-                mappings = self._load_mappings(stream)
-                new, changed = index.retain_listings(member_id, start, end, rows, mappings)
+                seller = self._load_seller(stream)
+                new, changed = index.retain_listings(member_id, start, end, rows, seller)
                 previous = cache.load(start, end) if len(changed) >= MIN_REPRICED_LISTINGS else []
                 built = list[str]()
-                self._add(stream, new, mappings, build_quick if is_quick else build_full)
-                self._add(stream, changed, mappings, build_full)
+                self._add(stream, new, seller, build_quick if is_quick else build_full)
+                self._add(stream, changed, seller, build_full)
                 if is_large and 2 * len(built) > len(rows):
                     cache.save(start, end, built)
                 # Thousands of sweeps may be waiting.
@@ -210,18 +220,25 @@ class ListingIndexer:
         self,
         stream: StreamId,
         rows: Iterable[tuple[bytes, bytes]],
-        mappings: CategoryMappings,
+        seller: SellerContext,
         build: DocumentBuilder | None = None,
     ) -> None:
         skip = partial(self._skipped.add, stream.member_id, LISTING)
-        self._index.add_listings(stream.member_id, rows, is_new=True, mappings=mappings, on_error=skip, build=build)
+        self._index.add_listings(stream.member_id, rows, is_new=True, seller=seller, on_error=skip, build=build)
 
-    def _load_mappings(self, stream: StreamId) -> CategoryMappings:
+    def _load_seller(self, stream: StreamId) -> SellerContext:
         try:
-            return self._database.read(load_mappings, stream.member_id)
+            return self._database.read(_load_seller_context, stream)
         except Exception as error:
             self._skipped.add(stream.member_id, CATEGORY, b"", error)
-            return NO_MAPPINGS
+            return NO_CONTEXT
+
+
+def _load_seller_context(tx: Transaction, stream: StreamId) -> SellerContext:
+    value = tx.catalogs.get(stream, PROFILE, PROFILE_KEY)
+    profile = None if value is None else try_decode_record(PROFILE, PROFILE_KEY, value)
+    writes_compounds = not COMPOUNDING_LANGUAGES.isdisjoint(list_title_languages(profile or {}))
+    return SellerContext(load_mappings(tx, stream.member_id), writes_compounds)
 
 
 def _scan_listings(tx: Transaction, stream: StreamId, start: str, count: int) -> ScanBatch:

@@ -287,8 +287,6 @@ class Vocabulary:
 
     def _list_compounds(self, words: Iterable[str]) -> list[str]:
         """Return the indexed compounds that end with one of *words*, such as "dinkelbrot" for "brot"."""
-        if not self._has_compounds:
-            return []
         return [
             term[::-1]
             for word in words
@@ -296,10 +294,6 @@ class Vocabulary:
             for term in self._complete_fairly(SUFFIXES, word[::-1], 2 * MAX_EXPANSIONS)
             if len(term) > len(word) + 1
         ]
-
-    @cached_property
-    def _has_compounds(self) -> bool:
-        return not self._languages.isdisjoint(title_terms.COMPOUNDING_LANGUAGES)
 
     def _iter_splits(self, word: str) -> Iterator[WordMatch]:
         """Yield the titles that contain both halves of a compound, such as "Helm fürs Fahrrad" for "fahrradhelm"."""

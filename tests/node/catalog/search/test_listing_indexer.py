@@ -19,11 +19,12 @@ from coopnode.node.catalog.search.analysis_process import AnalysisProcess
 from coopnode.node.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.node.catalog.search.indexer import SearchIndexer
 from coopnode.node.catalog.search.ranking_context import RankingContext
+from coopnode.node.catalog.search.seller_context import NO_CONTEXT, SellerContext
 from coopnode.node.catalog.search.stock_indexer import run_steps
 from coopnode.node.storage import Transaction, open_database
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.moderation import ModerationTarget, compute_fingerprints
-from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from tests.node.catalog.builders import ANNA, BERT
@@ -159,8 +160,8 @@ def test_repriced_document_equals_a_new_one(change: dict[str, Any]) -> None:
     previous = [msgspec.json.decode(old, type=documents.IndexDocument)]
     rows = [(b"a", encode(listing | change | {"price_minor": 990}))]
     expected = documents.build_documents(ANNA.member_id, rows) if change.keys() <= {"url"} else [None]
-    assert documents.reprice_documents(previous, rows, {}) == expected
-    assert documents.reprice_documents(previous, rows, {("x",): ("tools",)}) == [None]
+    assert documents.reprice_documents(previous, rows, NO_CONTEXT) == expected
+    assert documents.reprice_documents(previous, rows, SellerContext({("x",): ("tools",)})) == [None]
 
 
 def test_stock_that_is_deleted_on_top_of_an_import_is_not_in_stock(node: SteppedIndexer) -> None:
@@ -182,6 +183,34 @@ def test_single_change_is_searchable_during_a_sweep(node: SteppedIndexer) -> Non
     node.publish(BERT, {2: "File"})
     node.indexer._advance()
     assert (node.search("file").total, node.indexer.index.checkpoint) == (1, seq - 1)
+
+
+@pytest.mark.parametrize(
+    ("profile", "total"),
+    [
+        ({"country": "DE"}, 1),
+        ({"country": "CH"}, 1),
+        ({"country": "US", "languages": ["de-DE"]}, 1),
+        ({"country": "CH", "languages": ["fr"]}, 0),
+        ({"country": "US"}, 0),
+    ],
+)
+def test_compounds_follow_the_profile_if_a_listing_names_no_language(
+    node: SteppedIndexer, profile: dict[str, Any], total: int
+) -> None:
+    def write(tx: Transaction) -> tuple[StreamId, Any, int]:
+        deltas = {PROFILE: {PROFILE_KEY: encode({"name": "Hof", **profile})}}
+        state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(ANNA), deltas)
+        return ANNA, changed, tx.catalogs.set_head(state, b"head")
+
+    node.publish(ANNA, {1: "Naturjoghurt 500 g"})
+    node.run()
+    node.indexer._apply_change(*node.database.write(write))
+    node.run()
+    assert node.search("Joghurt").total == total
+    node.publish(ANNA, {2: "Süßrahmbutter"})
+    node.run()
+    assert node.search("Butter").total == total
 
 
 def test_catching_up_analyzes_only_what_has_changed(node: SteppedIndexer) -> None:
@@ -244,14 +273,14 @@ def test_damage_that_a_sweep_finds_leads_to_a_rebuild(node: SteppedIndexer) -> N
 def test_child_process_is_replaced_by_the_node_if_it_dies() -> None:
     rows = [(b"a", encode({"title": "Müsli", "text": "a\tb\n", "category": ["x"]}))] * 2
     analysis = AnalysisProcess()
-    mappings: Any = {("x",): ("tools",)}
-    expected = documents.build_documents(ANNA.member_id, rows, mappings)
+    seller = SellerContext({("x",): ("tools",)}, writes_compounds=True)
+    expected = documents.build_documents(ANNA.member_id, rows, seller)
     with pytest.raises(ProtocolError):
-        analysis.build_documents(ANNA.member_id, [(b"b", b"\xc1")], {})
+        analysis.build_documents(ANNA.member_id, [(b"b", b"\xc1")], NO_CONTEXT)
     with patch.object(documents, "build_documents", side_effect=AssertionError):
-        assert analysis.build_documents(ANNA.member_id, rows, mappings) == expected
+        assert analysis.build_documents(ANNA.member_id, rows, seller) == expected
     assert analysis._child is not None
     analysis._child.kill()
     analysis._child.wait()
-    assert analysis.build_documents(ANNA.member_id, rows, mappings) == expected
+    assert analysis.build_documents(ANNA.member_id, rows, seller) == expected
     analysis.stop()
