@@ -333,7 +333,7 @@ def build_next_state(validation: ValidationContext) -> CoopState:
 
 def _select_next_actions(validation: ValidationContext) -> list[Action]:
     """Return the actions that a block which is proposed now could include, apart from counts and evidence."""
-    candidates = mempool.iter_candidate_actions(validation, evidence=(), get_count_actions=tuple)
+    candidates = mempool.iter_candidate_actions(validation, evidence=(), get_count_actions=tuple, online_since_ms={})
     return mempool.select_actions(build_next_state(validation), candidates, validation.coop.build_block_context())
 
 

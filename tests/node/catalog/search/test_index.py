@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from coopnode.node.catalog.models import ListingHit
 from coopnode.node.catalog.search.index import MAX_RESULT_WINDOW, CorruptIndexError, SearchIndex
 from coopnode.node.catalog.search.query_parser import parse_query
+from coopnode.node.catalog.search.seller_context import NO_CONTEXT
 from coopnode.protocol.encoding import encode
 
 ANNA = b"A" * 20
@@ -228,7 +229,7 @@ def populated_index(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Search
     title=st.text(st.characters(codec="utf-8", exclude_categories=["Cc"]), min_size=1, max_size=40),
 )
 def test_arbitrary_listing_is_indexed_and_found_by_sku(reusable_index: SearchIndex, key: str, title: str) -> None:
-    reusable_index.retain_listings(ANNA, "", None, {}, {})
+    reusable_index.retain_listings(ANNA, "", None, {}, NO_CONTEXT)
     reusable_index.add_listings(ANNA, [(key.encode(), encode_listing(title))], is_new=True)
     reusable_index.commit(1)
     assert [hit.sku for hit in reusable_index.search("").hits] == [key]
@@ -343,7 +344,7 @@ def test_put_replaces_and_remove_deletes(index: SearchIndex) -> None:
     index.remove_listings(ANNA, [b"1", b"never there"])
     index.commit(6)
     assert (search_skus(index, "newer"), index.search("").total) == ([], 2)
-    index.retain_listings(BERT, "", None, {}, {})
+    index.retain_listings(BERT, "", None, {}, NO_CONTEXT)
     index.commit(7)
     assert [(hit.member_id, hit.sku) for hit in index.search("").hits] == [(ANNA, "2")]
 
