@@ -68,6 +68,8 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         yield Message(
             "Purchases and fees from before the upgrade are carried into this period. Do not claim their tax again."
         )
+    if names := _join(books.awaiting_invoice):
+        yield Message("Delivered, but not in these totals until their monthly invoice: {names}.", names=names)
     if names := _join(books.undelivered):
         yield Message("Invoiced, but revenue only once you record the delivery: {names}.", names=names)
     if names := _join(books.unbilled_purchases):

@@ -18,6 +18,7 @@ from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Acc
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.jurisdictions import BookedTax, get_tax_office, is_value_added
 from coopnode.shop.ledger.postings import post, sum_postings
+from coopnode.shop.orders import walk_in_empties
 from coopnode.shop.payments.views import get_kind_label
 from coopnode.shop.treasury.billing_statements import get_due_ms
 
@@ -101,8 +102,8 @@ def build_tables(
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
     booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
     supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
-    sales = [entry for entry in supplies if entry.number]
-    taxed = [entry for entry in supplies if entry.number or entry.tax_minor or entry.is_taxed_advance]
+    sales = [entry for entry in supplies if _is_documented(entry)]
+    taxed = [entry for entry in supplies if _is_documented(entry) or entry.tax_minor or entry.is_taxed_advance]
     in_eu = [entry for entry in taxed if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
     oss = [entry for entry in in_eu if entry.tax_category == "S"]
     ec_sales = [entry for entry in in_eu if entry.tax_category in ("K", "AE")]
@@ -133,6 +134,11 @@ def build_tables(
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
+
+
+def _is_documented(entry: LedgerEntry) -> bool:
+    """Return whether an entry has a document. A walk-in's deposit payout is its own."""
+    return bool(entry.number) or entry.type == walk_in_empties.ENTRY_TYPE
 
 
 def get_account_name(code: str) -> str:

@@ -57,6 +57,8 @@ class ShopBooks:
         self.closed = ClosedPeriods(tx, context)
         self.undocumented: list[str] = []
         """Numbers of the sales that needed a document by the last day and have none."""
+        self.awaiting_invoice: list[str] = []
+        """Numbers of the sales that were delivered in this month, and are booked once its invoice exists."""
         self.undelivered: list[str] = []
         """Numbers of the sales that were invoiced by the last day, and are no revenue until their delivery."""
         self.unbilled_purchases: list[str] = []
@@ -216,6 +218,8 @@ class ShopBooks:
                 self.unbilled_purchases.append(f"{base.party} {order.number}")
         elif lacks_document:
             self.undocumented.append(order.number)
+        elif status.is_invoiced_monthly(order) and tax_dates.lacks_invoice(order, self._last_day, self._zone):
+            self.awaiting_invoice.append(order.number)
         elif not all(part.is_final for invoice in issued for part in dates.get(invoice.message_id, ())):
             self.undelivered.append(order.number)
 

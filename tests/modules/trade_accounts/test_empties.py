@@ -61,7 +61,8 @@ def test_walk_in_is_paid_out_without_changing_anyones_sale(env: OrderEnvironment
     # The sale was 11.20 and the payout is 9.30, both with 7 % tax.
     report = env.post.execute("anna", rpc(GetBookReport), period=before["number"][:4])["tables"]
     assert [amount["minor"] for amount in report["tax"]["rows"][0]["amounts"]] == [1_047 - 869, 73 - 61]
-    assert report["payments"]["rows"][0]["amounts"][-1]["minor"] == 1_120 - 930
+    for table in ("payments", "sales"):
+        assert report[table]["rows"][0]["amounts"][-1]["minor"] == 1_120 - 930
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.books.rpc_schemas import GetBookReport
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCustomer, IssueMonthlyInvoice
 from coopnode.modules.trade_accounts.views import count_tasks
 from coopnode.shop.invoices import archive
@@ -39,6 +40,11 @@ def test_month_gets_one_invoice_with_each_purchase_order_number(env: OrderEnviro
     unshipped = env.buy(("salt", 1))
     env.post.run_maintenance("anna")
     assert export_accounting(env) == []
+    number = env.view_order("anna", orders[0])["number"]
+    report = env.post.execute("anna", rpc(GetBookReport), period=number[:4])
+    (warning,) = report["warnings"]
+    assert "until their monthly invoice" in warning["id"]
+    assert number in warning["values"]["names"]
     for _ in range(2):
         start_next_month(env)
 
