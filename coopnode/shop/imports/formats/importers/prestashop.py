@@ -85,8 +85,9 @@ def _prepare_row(row: TableRow, product: TableRow, table: FieldTable) -> Prepare
         if "option_value:1" in cells:
             name_variant(listed)
             own_sku = row.get("variant_sku" if row is product else "sku")
+            own_sku = "" if own_sku == parent_sku else own_sku  # PrestaShop can copy it to every combination.
             cells |= {"sku": own_sku or slugify(parent_sku, cells["variant_name"]), "variant_of": parent_sku}
-            cells["quantity"] = row.get("quantity")
+            cells |= {name: row.get(name) for name in ("quantity", "gtin")}  # A barcode names one variant.
         _set_price(listed, _parse_signed(row.get("price_impact")), table)
         weight_kg = _parse_signed(product.get("weight_kg")) + _parse_signed(row.get("weight_impact"))
     except ParseError as error:

@@ -150,6 +150,20 @@ def test_variants_in_product_rows_are_imported(tmp_path: Path) -> None:
     assert "does not match the number of attributes" in str(invalid)
 
 
+def test_variants_share_neither_reference_nor_barcode(tmp_path: Path) -> None:
+    content = (
+        "ID;Active (0/1);Name *;Price tax excl.;Reference #;Attribute (Name:Type:Position)*;"
+        "Value (Value:Position)*;Combination Reference\n"
+        "1;1;Top;12.50;H1;Size:select:0;S:0;H1\n"
+        "1;1;Top;12.50;H1;Size:select:0;M:1;H1\n"
+    )
+    rows = read_listings(write_file(tmp_path, "products.csv", content))
+    assert [row.sku for row in rows if isinstance(row, ImportedListing)] == ["h1-s", "h1-m"]
+    variants = [row for row in read_example("prestashop-variants.zip") if isinstance(row, ImportedListing)]
+    barcodes = [row.listing["gtin"] for row in variants if "gtin" in row.listing]
+    assert len(barcodes) == len(set(barcodes)) > 0
+
+
 @pytest.mark.parametrize(
     ("discount", "price_minor"),
     [("10;0;;", 1080), ("0;2.5;;", 950), ("10;0;2026-01-01;2026-02-01", 1200), ("0;0;0000-00-00;0000-00-00", 1200)],
