@@ -71,6 +71,8 @@ def build_notification(
         notification = None
     elif notice.side == GUEST_SIDE:
         notification = _build_guest_email(tx, context, notice, order_row, url)
+    elif notice.event_kind == OrderEventKind.PLACE_ORDER and order_row.status == OrderStatus.REJECTED:
+        notification = None  # It waits for nobody, and a blocked buyer could go on filling the inbox.
     else:
         order_id = notice.thread_id.hex()
         details = {"kind": "order", "order": order_id, "number": order_row.number, "side": notice.side}

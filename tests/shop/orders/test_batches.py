@@ -189,7 +189,8 @@ def test_waiting_order_can_be_accepted_after_the_cutoff(shop: OrderEnvironment) 
     set_time(shop, f"{TUESDAY} 06:00Z")
     for member in ("anna", "bert"):
         shop.send_event(member, waiting, "comment", text="Hello")
-    assert update(shop, "accept", date=TUESDAY) == [waiting]
+    (accepted,) = run(shop, UpdateOrders, action="accept", date=TUESDAY)["updated"]
+    assert (accepted["id"], accepted["number"][-5:]) == (waiting, "00002")
 
 
 def test_comment_does_not_requote_an_order_that_awaits_the_seller(shop: OrderEnvironment) -> None:

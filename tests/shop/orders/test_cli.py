@@ -301,6 +301,21 @@ def test_quote_that_changes_during_the_confirmation_is_not_placed(
     assert "has changed since you viewed it" in bert.run_failing("order", "place", order)
 
 
+@pytest.mark.parametrize(
+    ("options", "total_minor"),
+    [
+        ("--price FLOUR=2.00", 600),
+        ("--line SALT=2 --price flour=2.00 --price SALT=0.50", 700),
+        ("--line SALT=2 --price flour=2.00 --price salt=0.50 --discount 10% --discount-on SALT", 690),
+    ],
+)
+def test_amendment_accepts_skus_in_any_case(market: OrderEnvironment, options: str, total_minor: int) -> None:
+    anna = open_offline_cli(market.net, "anna")
+    number = anna.run_json("order", "create", "flour=3", "--name", "Cleo")["number"]
+    preview = anna.run_json("order", "amend", number, *options.split(), "--dry-run")
+    assert preview["total"]["after"]["minor"] == total_minor
+
+
 def test_skus_are_accepted_in_any_case_except_to_remove_or_cancel(market: OrderEnvironment) -> None:
     anna = open_offline_cli(market.net, "anna")
     assert anna.invoke("stock", "set", "FLOUR", "50").stdout.startswith("flour: 50")

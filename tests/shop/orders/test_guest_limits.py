@@ -412,6 +412,15 @@ def test_blocked_address_is_refused_on_every_site_and_not_stored(env: OrderEnvir
         order_as_guest(env, 1, host="anna", signed_in="y@example.org")
 
 
+def test_blocked_buyers_order_sends_the_seller_no_email(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    env.post.execute("anna", rpc(BlockBuyer), buyer="x@example.org")
+    context.config = replace(context.config, smtp_server="mail.example.org", email="anna@example.org")
+    assert view(env, order_as_guest(env, 1))["status"] == "rejected"
+    emails = context.database.read(get_due_notifications, context, "", DeliveryChannel.EMAIL)
+    assert [email.subject for email in emails if "new order" in email.subject] == []
+
+
 def test_member_cannot_flood_the_sellers_inbox(env: OrderEnvironment) -> None:
     context = env.net["anna"].context
     order = env.buy(("ten", 1))

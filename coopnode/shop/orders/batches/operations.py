@@ -203,7 +203,8 @@ def _try_step(
         step(sale)
     customer = loading.load_customer_details(sale.tx, sale.order)
     buyer = customer.name or CatalogReader(sale.tx, sale.context).get_member_name(row.member_id)
-    entry = BulkOrder(row.thread_id.hex(), row.number, buyer, customer.phone)
+    number = row.number or load_order(sale.tx, row.thread_id).number  # Accepting has just drawn it.
+    entry = BulkOrder(row.thread_id.hex(), number, buyer, customer.phone)
     if outcome.error is None:
         result.updated.append(entry)
         email = get_email_status(sale.tx, sale.context, sale.order, customer.email) if must_tell else None

@@ -395,14 +395,17 @@ def amend_order(
 
     fee = options["shipping_fee"]
     discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
+    quantities = [(find_sku(text), quantity) for text, quantity in map(_parse_line, lines)]
+    skus = ordered | {sku for sku, _ in quantities}
+    unit_prices = [_parse_price(price, view.currency) for price in prices]
     changes = OrderChanges(
-        quantities=[(find_sku(text), quantity) for text, quantity in map(_parse_line, lines)],
+        quantities=quantities,
         keep_prices=keep_prices,
-        prices=dict(_parse_price(price, view.currency) for price in prices),
+        prices={match_sku(text, skus): price_minor for text, price_minor in unit_prices},
         shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
         discount_minor=discount_minor,
         discount_bp=discount_bp,
-        discount_sku=match_sku(options["discount_on"], ordered),
+        discount_sku=match_sku(options["discount_on"], skus),
         remove_discounts=remove_discounts,
         reason=options["reason"],
         restock=restock,
