@@ -31,6 +31,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices import archive, files
 from coopnode.shop.invoices.models import DocumentFormat, DocumentKind
 from coopnode.shop.orders.buyer_automation import find_selected_method
+from coopnode.shop.orders.descriptions import translate_deposits
 from coopnode.shop.orders.exports import UTF8_BOM
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
@@ -154,10 +155,8 @@ def add_details(tx: Transaction, order: CompanyOrder) -> CompanyOrder:
         return order
     state = load_order(tx, order.thread_id)
     lines = tuple(
-        CompanyOrderLine(
-            line.quoted["sku"], line.quoted["title"], quantity, is_deposit(line.quoted), describe_sale_unit(line.quoted)
-        )
-        for line in state.lines
+        CompanyOrderLine(quoted["sku"], quoted["title"], quantity, is_deposit(line.quoted), describe_sale_unit(quoted))
+        for line, quoted in zip(state.lines, translate_deposits(line.quoted for line in state.lines), strict=True)
         if (quantity := state.get_billable_quantity(line))
     )
     numbers = tuple(issued.number for issued in (*state.invoices, *state.credit_notes))

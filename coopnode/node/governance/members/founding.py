@@ -152,7 +152,7 @@ async def join_coop(
     return rpc_schemas.JoinResult(
         coop=coop.state.name,
         coop_id=coop.coop_id.hex(),
-        member_count=len(coop.state.members),
+        member_count=len(coop.state.current),
         block=coop.preview_slot or coop.state.slot,
         state="left" if context.has_left else admission_state,
         admission=parameters.get_choice_parameter(coop.state.policy, "admission"),
