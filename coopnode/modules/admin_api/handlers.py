@@ -502,7 +502,7 @@ def _record_payment(call: ApiCall, body: schemas.PaymentInput) -> AdminOrder:
     due_minor = payment_status.get_amount_due_minor(order)
     if (body.amount_minor or 0) > due_minor:
         for invoice, _ in payment_status.list_open_invoices(order):
-            if archive.is_collective(invoice) and invoice.body["collective"]["total_minor"] > invoice.total.total_minor:
+            if payment_status.is_shared(invoice):
                 raise NodeError(
                     "Invoice {number} covers several orders. Record each one's share first, here {due_minor}.",
                     number=invoice.number,

@@ -25,7 +25,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS, OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.models import OrderEvent
+from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
@@ -55,6 +55,7 @@ from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.joint import APPROVAL_DAYS
 from coopnode.shop.payments.schemas import JointPaymentSchema
+from coopnode.shop.payments.status import find_shared_invoice, is_shared
 from coopnode.shop.shipping.order_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
 
@@ -121,13 +122,16 @@ def build_update(
     page_url: str,
     *,
     can_accept: bool = True,
+    with_collective: bool = True,
 ) -> OrderEmail:
     """Describe an event to the other side: what happened, what to do, and the order as it is now.
 
-    *can_accept* is as in `build_confirmation`.
+    *can_accept* is as in `build_confirmation`. *with_collective* tells whether the reader may see collective invoices.
     """
     order = _load_view(tx, context, row)
     state = order_operations.load_order(tx, row.thread_id)
+    if with_collective and order.side == OrderSide.BUYER and (invoice := _find_billed_invoice(state, notice)):
+        return _build_shared_invoice(order, invoice, notice)
     if not can_accept and notice.event_kind == PROPOSAL_EVENT:
         summary = _get_change_title(order.member_name, can_accept=False)
     title = summary
@@ -154,6 +158,35 @@ def build_update(
     sections += [*_iter_arrangements(order, shows_address=False), *_iter_joint_payment(order)]
     if notice.event_kind == UNCONFIRMED_EVENT:  # A message on the order page may not reach them.
         sections.append(_build_seller_section(tx, context, order))
+    return OrderEmail(title, EmailContent(title, sections))
+
+
+def _find_billed_invoice(order: OrderState, notice: NotificationRow) -> OrderInvoice | None:
+    """Return the invoice for several orders that an event issues or reminds of."""
+    if notice.event_kind == OrderEventKind.PAYMENT_REMINDER:
+        return find_shared_invoice(order)
+    issued = (invoice for invoice in order.invoices if invoice.message_id.hex() == notice.event_id)
+    return next(filter(is_shared, issued), None)
+
+
+def _build_shared_invoice(order: OrderView, invoice: OrderInvoice, notice: NotificationRow) -> OrderEmail:
+    """Describe an invoice for several orders. This order does not know how much of it is paid."""
+    name = order.member_name
+    label = _("Invoice {number}", number=invoice.number)
+    title = format_row(name, label)
+    if notice.event_kind == OrderEventKind.PAYMENT_REMINDER:
+        title = _("{name} reminds you of invoice {number}.", name=name, number=invoice.number)
+    lines = [format_row(label, format_money(invoice.document_total_minor, order.currency))]
+    if "due_ms" in invoice.body:
+        lines.append(format_row(_("Due date"), i18n.format_date(invoice.body["due_ms"])))
+    lines.append(_("It covers several orders. Please pay what is still open on it."))
+    quote = next((event.text for event in order.history if event.message_id == notice.event_id), "")
+    sections = [EmailSection(lines=lines, quote=quote)]
+    if payment_views.has_payee_details(order.payment):
+        details = payment_views.describe_transfer(order.payment)
+        details.append(payment_views.get_check_instructions(order.payment))
+        details.append(payment_views.describe_verification(order.payment, order.customer.email))
+        sections.append(EmailSection(_("Payment"), details))
     return OrderEmail(title, EmailContent(title, sections))
 
 
@@ -490,7 +523,7 @@ def _describe_payment(order: OrderView, joint: JointPaymentSchema | None = None)
         yield _("Do not pay yet. The shop will tell you the new total.")
     if payment.amount_due is None or payment.is_collected or order.side == OrderSide.SELLER:
         return
-    due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))
+    due = payment_views.describe_amount_due(payment)
     yield f"{due}, {_('by {day}', day=i18n.format_date(payment.due_ms))}" if payment.due_ms else due
     if (reported := payable.reported_paid) and payable.paid and reported.minor > payable.paid.minor:
         yield _("You reported a payment of {price}.", price=format_money(reported.minor, reported.currency))

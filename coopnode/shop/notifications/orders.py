@@ -132,6 +132,7 @@ def _build_guest_email(
     billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
     purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
     can_accept = purchase is None or purchase.can_accept_change(tx, context, customer.email)
+    with_collective = purchase is None or purchase.can_view_collective_invoices(tx, customer.email)
     with i18n.use_locale(i18n.parse_locale(language, context.config.language)):
         if kind in _JOINT_EVENTS:
             email = order_emails.build_joint_update(tx, context, order_row, notice, page_url)
@@ -141,11 +142,19 @@ def _build_guest_email(
             )
         else:
             summary = _summarize(notice, order_row, CatalogReader(tx, context))
-            email = order_emails.build_update(tx, context, order_row, notice, summary, page_url, can_accept=can_accept)
+            email = order_emails.build_update(
+                tx,
+                context,
+                order_row,
+                notice,
+                summary,
+                page_url,
+                can_accept=can_accept,
+                with_collective=with_collective,
+            )
         if email is None:
             return None
         is_from_seller = len(rows) == 1 and kind not in _JOINT_EVENTS
-        with_collective = purchase is None or purchase.can_view_collective_invoices(tx, customer.email)
         files = iter_attachments(
             MessageBox(tx, context), notice.thread_id, billing_event_id, with_collective=with_collective
         )

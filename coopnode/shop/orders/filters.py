@@ -289,6 +289,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "iban": bank_details.format_iban,
     "has_payee_details": has_payee_details,
     "suitable_payments": list_suitable_payments,
+    "amount_due": payment_views.describe_amount_due,
     "payment_kind": payment_views.get_kind_label,
     "method_label": payment_views.get_method_label,
     "used_method": payment_views.get_used_method,

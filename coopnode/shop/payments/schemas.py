@@ -107,6 +107,9 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     is_collected: Annotated[
         bool, describe_field("Whether it is part of a joint payment to the buyer's site. If so, pay only that.")
     ] = False
+    shared_invoice: Annotated[
+        str, describe_field("The number of an open invoice for several orders, of which `amount_due` is one share.")
+    ] = ""
 
 
 class JointPaymentOfferSchema(ApiResponse, frozen=True, kw_only=True):

@@ -341,6 +341,17 @@ def list_open_invoices(order: OrderState) -> list[tuple[OrderInvoice, int]]:
     return invoices
 
 
+def find_shared_invoice(order: OrderState) -> OrderInvoice | None:
+    """Return the latest open invoice that also bills other orders."""
+    invoices = (invoice for invoice, _open_minor in reversed(list_open_invoices(order)))
+    return next((invoice for invoice in invoices if is_shared(invoice)), None)
+
+
+def is_shared(invoice: OrderInvoice) -> bool:
+    """Return whether an invoice states more than one order's amount."""
+    return invoice.document_total_minor > invoice.total.total_minor
+
+
 def get_uncredited_minor(order: OrderState, invoice: OrderInvoice) -> int:
     """Return an invoice's total less that of its credit notes."""
     notes = (note for note in order.credit_notes if note.credited_invoice == invoice.number)

@@ -47,6 +47,7 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
         awaits_stock=status.is_held_for_stock(order),
         reference=get_payment_reference(order),
         is_collected=order.is_collected,
+        shared_invoice=shared.number if (shared := status.find_shared_invoice(order)) else "",
         account=_build_account(account) if account and amount_minor else None,
         url=url if amount_minor and is_secure_url(url) else "",
         link_status=link_status if amount_minor else "",
@@ -204,6 +205,15 @@ def has_payee_details(payment: schemas.OrderPaymentSchema) -> bool:
 
 
 # Labels
+
+
+def describe_amount_due(payment: schemas.OrderPaymentSchema) -> str:
+    """Return what to pay for an order, without making a share look like its invoice's total."""
+    assert payment.amount_due is not None
+    price = format_money(payment.amount_due.minor, payment.amount_due.currency)
+    if payment.shared_invoice:
+        return _("This order's share of invoice {number}: {price}", number=payment.shared_invoice, price=price)
+    return _("Amount due: {price}", price=price)
 
 
 def describe_transfer(payment: schemas.OrderPaymentSchema) -> list[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -13,7 +15,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCus
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import PreviewOrder
+from coopnode.shop.orders.rpc_schemas import GetOrder, PreviewOrder, SubmitOrderAction
 from tests.modules.trade_accounts.staff_orders import NAME, ORDER, add_customer, enter_order, get_amount
 from tests.modules.trade_accounts.trade_environment import (
     DETAILS,
@@ -23,6 +25,7 @@ from tests.modules.trade_accounts.trade_environment import (
     open_account,
     set_terms,
 )
+from tests.support.notifications import take_due_emails
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
@@ -37,6 +40,23 @@ def test_orders_for_an_added_customer_share_a_monthly_invoice(env: OrderEnvironm
     (invoice,) = {load_invoice_file(env, "anna", order["id"]).decode() for order in orders}
     assert NAME in invoice
     assert ">19.00</cbc:PayableAmount>" in invoice
+
+
+def test_emails_about_a_monthly_invoice_state_its_total(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, smtp_server="mail.example.org", email="anna@example.org")
+    add_customer(env, credit_limit="100", monthly_invoice=True)
+    orders = [enter_order(env)["id"], enter_order(env, discount="10%")["id"]]
+    context.write(take_due_emails, context, "https://shop.example")
+    (number,) = env.post.execute("anna", rpc(IssueMonthlyInvoice), customer=NAME)["numbers"]
+    env.post.execute("anna", rpc(SubmitOrderAction), order=orders[1], action="payment_reminder", side="seller")
+    invoice, reminder = context.write(take_due_emails, context, "https://shop.example")
+    assert (invoice.subject, reminder.subject) == (f"anna: Invoice {number}", f"anna reminds you of invoice {number}.")
+    for email in (invoice, reminder):
+        assert re.findall(r"€[\d.]+", email.body["text"]) == ["€19.00"]
+        assert "Payment reference" in email.body["text"]
+    payment = env.post.execute("anna", rpc(GetOrder), order=orders[1], side="seller")["payment"]
+    assert (payment["amount_due"]["minor"], payment["shared_invoice"]) == (900, number)
 
 
 @pytest.mark.parametrize("terms", [{}, {"credit_limit": "9.99"}, {"credit_limit": "100", "status": "suspended"}])
