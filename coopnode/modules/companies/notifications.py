@@ -13,6 +13,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import emails
+from coopnode.shop.invoices.archive import is_collective
 from coopnode.shop.invoices.emails import BILLING_EVENTS, queue_billing_email
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.descriptions import NOTIFIABLE_EVENTS, format_notification
@@ -57,9 +58,9 @@ def notify_company(
     thread_id = order.history[0].message.thread_id
     events = [event for event in order.history if event.side is OrderSide.SELLER][seen_count:]
     for event in events:
-        company = tx.table(CompanyTable).get(purchase.account_id) if event.kind in BILLING_EVENTS else None
-        if company and company.email and company.email.lower() != get_contact(tx, purchase, order):
-            queue_billing_email(tx, context, order, event, company.email)
+        address = _find_billing_address(tx, purchase, order) if event.kind in BILLING_EVENTS else ""
+        if address and address.lower() != get_contact(tx, purchase, order):
+            queue_billing_email(tx, context, order, event, address)
     if not purchase.requester:  # The seller's staff record the consent to a change.
         return
     _notify_in_place_of_requester(tx, context, purchase, order, events)
@@ -75,6 +76,18 @@ def notify_company(
     for user in tx.table(CompanyTable).list_users(purchase.account_id):
         if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
             queue_email(tx, context, user, subject, text, path)
+
+
+def _find_billing_address(tx: Transaction, purchase: PurchaseRow, order: OrderState) -> str:
+    """Return the company's billing address, or else an administrator's if the requester does not get this bill."""
+    table = tx.table(CompanyTable)
+    if (company := table.get(purchase.account_id)) and company.email:
+        return company.email
+    users = [user for user in table.list_users(purchase.account_id) if user.user_id is not None]
+    roles = ~CompanyRole.REQUESTER if any(map(is_collective, order.invoices)) else ~CompanyRole(0)
+    if not purchase.requester or any(user.email == purchase.requester and user.roles & roles for user in users):
+        return ""
+    return next((user.email for user in users if CompanyRole.ADMINISTRATOR in user.roles), "")
 
 
 def _notify_in_place_of_requester(

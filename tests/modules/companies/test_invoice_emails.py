@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.companies import suppliers
+from coopnode.modules.companies import removal, suppliers
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices import archive
@@ -55,6 +55,22 @@ def test_billing_address_gets_each_document(env: CompanyEnvironment, recipients:
         env.shop.send_event("anna", order, action, **{"lines": [[0, 1]]} if action == "credit_note" else {})
         issued = load_invoice_file(env.shop, "anna", order, kind, "pdf")
         assert take_attachments(env) == [(address, issued) for address in recipients]
+
+
+@pytest.mark.parametrize("is_monthly", [False, True], ids=["requester has left", "monthly invoice"])
+def test_administrator_stands_in_for_a_missing_billing_address(env: CompanyEnvironment, *, is_monthly: bool) -> None:
+    env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email="")))
+    env.act(suppliers.apply_to_sellers, env.user_ids[ADMIN], ["anna"])
+    set_terms(env.shop, ADDRESS.name, credit_limit="20", monthly_invoice=is_monthly)
+    env.buy_flour(RITA, 2)
+    order = env.list_sales()[0]["id"]
+    env.shop.send_event("anna", order, "shipment")
+    if is_monthly:
+        env.shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer=ADDRESS.name)
+    else:
+        env.call(removal.remove_user, env.company.account_id, RITA)
+        env.shop.send_event("anna", order, "invoice")
+    assert [address for address, _pdf in take_attachments(env)] == [ADMIN]
 
 
 @pytest.mark.parametrize("requester", [RITA, ADMIN])
