@@ -9,8 +9,10 @@ import json
 import pytest
 
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
+from coopnode.node.storage.tables.places import PlaceRow
 from coopnode.shop.orders.batches.rpc_schemas import ReportShortage
 from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.modules.companies.company_shop import ADA, PATH, RITA, coop, open_checkout, set_up_company, shop
 from tests.shop.orders.guest_orders import run_retention
 from tests.support.admin_session import log_in_admin
@@ -18,6 +20,7 @@ from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.email_text import get_text
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.html_pages import parse_page
+from tests.support.rpc import rpc
 from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, RunningNode
 
@@ -32,6 +35,20 @@ async def test_approver_sees_the_delivery_method_and_the_note_to_the_seller(shop
     text = (await ada.page(f"{PATH}/orders/1")).text
     assert "Delivery method: " in text
     assert "Note: Bring it to my flat" in text
+
+
+async def test_approver_sees_todays_price_with_a_delivery_within_a_radius(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Bike", fee_minor=250, currency="EUR", within_m=5_000)
+    place = PlaceRow("10115", "DE", "10115", "Berlin", "", 470_000_000, 83_000_000)
+    await shop.node.write(lambda tx: tx.places.add([place]))
+    ada, rita = await set_up_company(shop)
+    await open_checkout(rita)
+    item = f"{shop.node.context.member_id.hex()}:2:w1"
+    await rita.post("/cart/update", {"item": item, "quantity": "2", "near": "10115"})
+    await rita.post("/cart/checkout", hidden_fields(await rita.page("/cart/checkout")) | {"cost_center": "Kitchen"})
+    text = (await ada.page(f"{PATH}/orders/1")).text
+    assert "Delivery method: Bike" in text
+    assert "At today" not in text
 
 
 async def test_request_is_approved_and_shows_in_the_spend(coop: LocalCoop, shop: RunningNode) -> None:

@@ -79,7 +79,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     context = auth.node.context
 
     def estimate_again(
-        tx: Transaction, catalog: CatalogReader, access: CompanyAccess, draft: SellerOrderDraft, site: PostalAddress
+        tx: Transaction, catalog: CatalogReader, access: CompanyAccess, draft: SellerOrderDraft, destination: Json
     ) -> SellerCartSchema | None:
         """Return what a draft would cost today, unless its price was negotiated or is for a pickup route."""
         if draft.price_limit is None or draft.offer_id or draft.stops:
@@ -88,7 +88,6 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         cart = ShoppingCart(
             items, {draft.seller: draft.price_limit.shipping_method}, discount_keys={draft.seller: draft.discount_key}
         )
-        destination = {name: value for name in ("country", "region", "postcode") if (value := getattr(site, name))}
         parts = estimate.estimate_cart(tx, context, cart, destination, customer_id=access.company.customer_id)
         return estimate.build_seller_cart(parts[0], catalog) if len(parts) == 1 else None
 
@@ -96,13 +95,17 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         tx: Transaction, catalog: CatalogReader, access: CompanyAccess, purchase: PurchaseRow
     ) -> Iterator[Json]:
         content = service.load_request(purchase)
+        site = content.shipping_address or PostalAddress()
+        destination = {name: value for name in ("country", "region", "postcode") if (value := getattr(site, name))}
+        if place := content.request_fields.get("place"):  # A delivery within a radius needs it.
+            destination["place"] = place
         for draft in content.drafts:
             terms = SellerTerms(tx, context, draft.seller)
             seen_lines = draft.price_limit.seen_lines if draft.price_limit and draft.offer_id else ()
             offered = {line["sku"]: line for line in seen_lines if line.get("title")}
             current = None
             if purchase.status is PurchaseStatus.PENDING:
-                current = estimate_again(tx, catalog, access, draft, content.shipping_address or PostalAddress())
+                current = estimate_again(tx, catalog, access, draft, destination)
             yield {
                 "seller_name": catalog.get_member_name(draft.seller),
                 "limit": draft.price_limit,
