@@ -128,7 +128,11 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
     shipping_methods: tuple[ShippingOptionSchema, ...]
     payment_methods: tuple[PaymentOptionSchema, ...]
     selected_method: Annotated[
-        int | None, describe_field("Index of the shipping method that `place_order` defaults to; null if it is gone.")
+        int | None,
+        describe_field(
+            "Index of the ordered shipping method, or else of the one that "
+            "`place_order` defaults to; null if it is gone."
+        ),
     ] = 0
     selected_payment: Annotated[int | None, describe_field("The same for the payment method.")] = None
     requested_date: Annotated[str, describe_field("The delivery or pickup day that the buyer asked for.")] = ""

@@ -38,7 +38,7 @@ from coopnode.protocol.orders.models import (
     compute_quote_total,
 )
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
-from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
 from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -551,8 +551,11 @@ def _build_quote(order: OrderState, limit: PriceLimitRow | None, now_ms: int) ->
     requested_date = delivery_days.get_wanted_day(order)
     offered = [dates for _, dates, _ in order.quote.get("delivery_dates", ())]
     is_unavailable = offered and not any(requested_date in dates for dates in offered)
+    selected_method = buyer_automation.find_selected_method(order, limit)
+    if order.shipping_method and order.status is not OrderStatus.QUOTED:
+        selected_method = buyer_automation.find_shipping_method(order, order.shipping_method["name"])
     return QuoteSchema(
-        selected_method=buyer_automation.find_selected_method(order, limit),
+        selected_method=selected_method,
         selected_payment=buyer_automation.find_selected_payment(order, limit),
         requested_date=requested_date,
         unavailable_date=requested_date if is_unavailable else "",

@@ -251,6 +251,10 @@ def test_quote_without_a_limit_keeps_the_shipping_method(market: OrderEnvironmen
     market.post.deliver_all()
     quote = market.view_order("bert", order["id"])["quote"]
     assert quote["shipping_methods"][quote["selected_method"]]["name"] == "pick-up"
+    assert quote["selected_method"] > 0
+    market.send_event("bert", order["id"], "place_order")
+    for name in ("anna", "bert"):
+        assert market.view_order(name, order["id"])["quote"]["selected_method"] == quote["selected_method"]
 
 
 def request_quote(market: OrderEnvironment) -> tuple[NodeCli, str]:
