@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 import csv
+import re
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -106,6 +108,19 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     )
     assert bert.invoke("order", "close-dispute", "2027-00001").exit_code == 0
     assert bert.run_json("order", "show", "2027-00001")["dispute"] == ""
+
+
+@pytest.mark.parametrize("name", ["Anna's bike", "bike'$(id)'", "parcel' --yes #"])
+def test_suggested_command_quotes_the_sellers_shipping_method(market: OrderEnvironment, name: str) -> None:
+    market.net.run_operation("anna", rpc(SetShippingMethod), name=name, fee_minor=0, currency="EUR")
+    market.net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=500, currency="EUR")
+    order = market.buy(("flour", 2), price_limit=None)
+    bert = open_offline_cli(market.net, "bert")
+    (command,) = re.findall("To accept: `coopnode (.*)`", bert.invoke("order", "show", order).stdout)
+    args = shlex.split(command, comments=True)
+    assert args[3:] == ["--shipping", name, "--max-total", "5.00", "--currency", "EUR"]
+    assert bert.invoke(*args).exit_code == 0
+    assert bert.run_json("order", "show", order)["shipping_method"]["name"] == name
 
 
 def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:

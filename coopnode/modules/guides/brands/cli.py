@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from coopnode.modules.guides.brands import rpc_schemas as schemas
@@ -37,7 +39,7 @@ def _format_scope(grant: schemas.BrandLicense) -> str:
     if grant.until_ms:
         parts.append(f"until {grant.until}{' (expired)' if grant.is_expired else ''}")
     scope = ", ".join(filter(None, parts)) or "everything"
-    return f"{scope} (after `coopnode guide confirm {grant.guide}`)" if grant.is_guide_unread else scope
+    return f"{scope} (after `coopnode guide confirm {shlex.quote(grant.guide)}`)" if grant.is_guide_unread else scope
 
 
 add_operation(brand, schemas.ListBrands, _print_brands)

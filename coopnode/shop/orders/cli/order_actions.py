@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Callable, Iterable, Mapping
 
 import click
@@ -277,7 +278,7 @@ def _suggest_commands(order_name: str, gaps: InvoiceGaps) -> Iterable[str]:
         yield "coopnode invoice settings set " + " ".join(f"--{name.replace('_', '-')} ..." for name in gaps.settings)
     names = {"street": "billing-address", "vat_id": "vat-id"}
     options = [f"--{names.get(name, f'billing-{name}')} ..." for name in gaps.buyer]
-    options += [f"--tax {sku}=PERCENT" for sku in gaps.untaxed_skus]
+    options += [f"--tax {shlex.quote(sku)}=PERCENT" for sku in gaps.untaxed_skus]
     if options:
         yield f"coopnode order invoice {order_name} {' '.join(options)}"
 

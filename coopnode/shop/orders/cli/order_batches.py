@@ -73,7 +73,7 @@ def list_orders(state: CliContext, /, *, purchases: bool, limit: int, **criteria
     rows = [
         (
             entry.number or entry.id[:SHORT_ID_LENGTH],
-            order_descriptions.get_status_label(entry.display_status),
+            order_descriptions.get_status_label(entry.display_status, entry.side),
             entry.payment_status.replace("_", " "),
             order_descriptions.get_next_action_label(entry.next_action),
             entry.customer_name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from fractions import Fraction
 
 from coopnode.common.i18n import format_month
@@ -46,7 +47,7 @@ def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
     if own_events and action in _EVENTS_WITH_AMOUNTS:
         output.print_line(f"{own_events[-1].description}.")
     next_action = descriptions.get_next_action_label(view.next_action)
-    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status)}."
+    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status, view.side)}."
     output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
     if action in _BOOKED_EVENTS or (action == "cancel" and view.status == "canceled"):
         output.print_lines(view.warnings)
@@ -57,7 +58,8 @@ def print_order(view: rpc_schemas.OrderView) -> None:
     from coopnode.protocol.orders.models import EXPORT
     from coopnode.shop.orders import descriptions
 
-    output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.display_status)}")
+    status = descriptions.get_status_label(view.display_status, view.side)
+    output.print_line(f"{_format_order_label(view)}, {view.side}: {status}")
     counterparty = "Buyer" if view.side == SELLER else "Seller"
     customer = view.customer
     output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
@@ -197,7 +199,8 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
         method = quote.shipping_methods[quote.selected_method or 0]
         currency = method.total.currency
         limit = f"--max-total {format_amount(method.total.minor, currency)} --currency {currency}"
-        command = f"coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{method.name}' {limit}"
+        # The seller chooses the name, and the buyer pastes this into a shell.
+        command = f"coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping {shlex.quote(method.name)} {limit}"
         output.print_line(f"To accept: `{command}`")
 
 
