@@ -287,8 +287,10 @@ def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     corrections = []
     quantities = sum_by_sku((item.sku, decode_decimal(validate_item_quantity(item.quantity))) for item in request.items)
     for sku, quantity in quantities.items():
+        if terms.get_listing(sku) is None:  # The quote names it as unknown.
+            continue
         available = reservations.get_available_quantity(tx, context, terms, sku, b"")
-        if available is None or quantity <= available or terms.get_listing(sku) is None:
+        if available is None or quantity <= available:
             continue
         # What is owed can be recorded only for a product that is counted.
         stock_milli = load_quantity(tx, context, sku)

@@ -228,3 +228,11 @@ async def test_dated_order_with_an_invalid_quantity_is_refused(market: OrderEnvi
             response = await shop.call("POST /orders", sale | {"items": [{"sku": "oats", "quantity": quantity}]})
             assert response.status == 400, quantity
         await shop.json("POST /orders", sale | {"items": [{"sku": "oats", "quantity": "2.0"}]})
+
+
+async def test_order_with_an_invalid_sku_is_refused(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        for fields in ({}, {"occurred_at_ms": market.net["anna"].context.env.now_ms()}, {"is_handed_over": True}):
+            for sku in (" oats", "oats\x9e", "x" * 500):
+                response = await shop.call("POST /orders", fields | {"items": [{"sku": sku, "quantity": 1}]})
+                assert response.status == 400, (fields, sku)

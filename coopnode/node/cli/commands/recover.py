@@ -37,7 +37,8 @@ _WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_
 _WAS_IT_YOU = "Was it you who had replaced the key? Then your later orders are added from your backup"
 _NOT_RECOVERED = (
     "Only your products and your orders with other members come back. Your own site's orders and their invoices, "
-    "images, payment details, settings and users do not."
+    "images, payment details, settings and users do not. On a new machine, first enter your currency, country and "
+    "time zone with `coopnode config set`, or new prices are in euros."
 )
 _OFFERED_COPY = NodeAccident(
     "outdated_copy",
