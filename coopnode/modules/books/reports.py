@@ -132,7 +132,7 @@ def build_tables(
         "prepaid_credit": _sum_prepaid_credit(entries),
         "member_balances": _sum_member_balances(entries),
         "accounts": _build_trial_balance(entries, first_day),
-        "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _ROUNDING, _GROSS),
+        "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
 
 
