@@ -157,6 +157,32 @@ def test_tax_payment_stays_covered_when_later_input_tax_exceeds_it(year: Trading
     assert sorted(list_flagged()) == [100, 23_800]
 
 
+@pytest.mark.parametrize("tax", ["1500", "1499"])
+def test_treasurer_cannot_free_money_by_calling_it_tax(year: TradingYear, tax: str) -> None:
+    set_time(year.env, "2028-01-10T09:00Z")
+    year.record("contribution", "1500", tax_amount=tax, name="Church")
+    year.record("contribution", "119", tax_amount="19", name="Bank")
+    for amount, payee in (("100", {"name": "A cousin"}), ("19", {"member": "cara"})):
+        with pytest.raises(InvalidInputError):
+            year.record("expense", amount, tax_amount=amount, **payee)
+    year.record("expense", "19", tax_amount="19", name="Tax office")
+    year.record("expense", "100", tax_amount="100", name="A cousin", allow_excess=True)
+    (totals,) = year.run("cara", GetTreasuryReport, period="2028")["currencies"]
+    assert 10_000 in [entry["amount"]["minor"] for entry in totals["excess_entries"]]
+
+
+def test_tax_refund_does_not_lower_what_may_be_paid_later(year: TradingYear) -> None:
+    set_time(year.env, "2028-01-10T09:00Z")
+    year.record("contribution", "500", name="Church")
+    year.record("expense", "238", tax_amount="38", name="Printer", allow_excess=True)
+    year.record("contribution", "38", tax_amount="38", name="Tax office")
+    set_time(year.env, "2028-02-10T09:00Z")
+    year.record("contribution", "119", tax_amount="19", name="Bank")
+    year.record("expense", "19", tax_amount="19", name="Tax office")
+    (totals,) = year.run("cara", GetTreasuryReport, period="2028")["currencies"]
+    assert [entry["amount"]["minor"] for entry in totals["excess_entries"]] == [23_800]
+
+
 def test_members_open_year_follows_the_coops_closing(year: TradingYear) -> None:
     sell_for_cash(year.env, items=PANS)
     publish_all_accounts(year.env.post)

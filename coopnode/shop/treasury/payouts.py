@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from functools import cache
+from datetime import date
+from fractions import Fraction
+from functools import cache, cached_property
 
 from coopnode.common.i18n import _
 from coopnode.common.money import format_minor
@@ -22,6 +24,8 @@ from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.totals import AccountingPeriod
 
 _TAX_OFFICE = b"tax"
+_MAX_TAX_SHARE = Fraction(1, 4)
+"""Of an amount that includes it. That is a rate of 33 %, and the highest VAT is 27 %."""
 _Claim = tuple[journal.JournalEntryKind, str, bytes, int]
 """What an outflow pays: (kind, currency, poll or member ID, the statement's month or the refund's year, else 0)."""
 
@@ -57,8 +61,8 @@ class PayoutCheck:
         for entry in self._entries:
             paid[claim := _get_claim(entry)] += entry.amount_minor
             is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
-            if entry.kind not in journal.INCOME_KINDS and is_relevant and not self._was_tax_due(entry):
-                excess_minor = paid[claim] - self._get_due_minor(claim)
+            if entry.kind not in journal.INCOME_KINDS and is_relevant:
+                excess_minor = 0 if self._was_tax_due(entry) else paid[claim] - self._get_due_minor(claim)
                 is_excessive = excess_minor > 0 and excess_minor > self._get_deferred_minor(claim)
                 if is_excessive or self._has_wrong_payee(entry):
                     yield entry
@@ -82,19 +86,44 @@ class PayoutCheck:
         """Return whether an expense pays a member whom its vote did not name, or fails to pay the one that it did.
 
         The payee is recused. A proposer could otherwise vote on their own pay, or name an opponent to take their vote.
+        No member is the tax office.
         """
         # Only release 0.3 records no day, and it did not ask for the vote's payee.
         if entry.kind is not journal.JournalEntryKind.EXPENSE or "day" not in entry.record:
             return False
+        if entry.is_tax_payment and entry.member_id is not None:
+            return True
         return any(row.poll_id == entry.poll_id and row.payee_id != entry.member_id for row in self._approved)
 
     def _was_tax_due(self, entry: journal.JournalEntry) -> bool:
         """Return whether an entry paid tax that was owed on its day. Later input tax does not make it excessive."""
         if entry.kind is not journal.JournalEntryKind.EXPENSE or not entry.is_tax_payment:
             return False
-        day = self.books.get_payment(entry.entry_id).day
-        booked = (row for row in self.books.recorded if row.currency == entry.currency and row.day <= day)
-        return sum_postings(booked, *TAX_ACCOUNTS) <= 0
+        return self._get_tax_owed_minor(entry.currency, self.books.get_payment(entry.entry_id).day) >= 0
+
+    def _get_tax_owed_minor(self, currency: str, day: date) -> int:
+        """Return the tax that is owed at the end of a day, without what the treasurer has stated implausibly."""
+        doubtful = (entry for entry in self._doubtful_income if entry.currency == currency)
+        doubtful_minor = sum(entry.tax_minor for entry in doubtful if self.books.get_payment(entry.entry_id).day <= day)
+        return -self._get_tax_balance_minor(currency, day) - doubtful_minor
+
+    def _get_tax_balance_minor(self, currency: str, day: date) -> int:
+        booked = (row for row in self.books.recorded if row.currency == currency and row.day <= day)
+        return sum_postings(booked, *TAX_ACCOUNTS)
+
+    @cached_property
+    def _doubtful_income(self) -> list[journal.JournalEntry]:
+        """Income with more tax than any rate gives, unless it is a refund of no more than was paid ahead."""
+        return [
+            entry
+            for entry in self._entries
+            if entry.kind in journal.INCOME_KINDS
+            and entry.tax_minor > entry.amount_minor * _MAX_TAX_SHARE
+            and not (
+                entry.is_tax_payment
+                and self._get_tax_balance_minor(entry.currency, self.books.get_payment(entry.entry_id).day) >= 0
+            )
+        ]
 
     def _get_deferred_minor(self, claim: _Claim) -> int:
         """Return the debts that do not lower a payout, because they are not due yet. Reads all earlier months."""
@@ -107,8 +136,7 @@ class PayoutCheck:
     def _get_due_minor(self, claim: _Claim) -> int:
         kind, currency, subject, period = claim
         if subject == _TAX_OFFICE:
-            entries = (entry for entry in self.books.recorded if entry.currency == currency)
-            return self._paid[claim] - sum_postings(entries, *TAX_ACCOUNTS)
+            return self._paid[claim] + self._get_tax_owed_minor(currency, date.max)
         if kind is journal.JournalEntryKind.EXPENSE:
             return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
         if kind is journal.JournalEntryKind.PATRONAGE_REFUND:
