@@ -63,19 +63,24 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     state = governance.get_state(poll_id)
     can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_state())
     is_open = state == "open" or (state == "notice" and can_close_early)
-    if state in ("proposed", "notice") and not is_open:
+    ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
+    if state in ("proposed", "notice") and not is_open and ballot is None:
+        if own_ballots.load_ballot(tx, poll_id):
+            return _build_status("not_counted", _("Your earlier ballot is void. Vote again once voting starts."))
         cause = None if poll is None else describe_unanswered_nominations(tx, context, poll)
         return _build_status("not_cast", _("Voting has not started.") if cause is None else cause.translate())
-    ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     has_old_key = ballot is not None and ballot.statement.epoch < context.keys.identity.current.epoch
     if ballot is None or (is_open and has_old_key):
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
         if is_open and (ballot or own_ballots.load_ballot(tx, poll_id)):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
-    stage, text = _describe_delivery(ballot, context.require_state(), governance.get_member_name, is_open=is_open)
-    if state == "notice":
+    is_running = state in ("notice", "open")
+    stage, text = _describe_delivery(ballot, context.require_state(), governance.get_member_name, is_open=is_running)
+    if state == "notice" and poll is not None and poll.secret is not None:
         text += " " + _("An amendment or nomination during the discussion would void it, so check back.")
+    elif state == "notice":
+        text += " " + _("An amendment during the discussion would void it, so check back.")
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
 
 

@@ -146,8 +146,11 @@ def _enact_set(effect: effect_types.ParameterChange, poll: PollState, state: Coo
 def _enact_number(effect: effect_types.MedianChange, poll: PollState, state: CoopState) -> CoopState:
     """Set a policy parameter to the voted number, limited to its maximum change per vote.
 
-    The limit applies to the current value, which other polls may have changed since this one opened.
+    Under rules version 1, the limit applies to the current value, which other polls may have changed since.
     """
+    if poll.baseline not in (None, parameters.get_int_parameter(state.policy, effect["name"])):
+        # Its supporters were counted against the earlier value, so one member could undo the other decision.
+        raise ProtocolError(RejectionReason.BAD_ACTION, "another vote has changed this value since the poll opened")
     low, high = parameters.get_allowed_range(state.policy, effect["name"])
     return _set_policy_value(state, effect["name"], min(max(poll.chosen[0], low), high))
 

@@ -114,6 +114,9 @@ def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[by
         opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
         text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
         yield poll.poll_id, "proposal_amended", amendment.statement_id.hex(), text
+    if member_id in poll.electorate and any(member_id not in pair for pair in poll.revisions.nominations):
+        text = _("“{title}” has a new candidate. If you have already voted, check your ballot.", title=title)
+        yield poll.poll_id, "proposal_amended", f"nominations{len(poll.revisions.nominations)}", text
     if poll.is_own_key_request and member_id != poll.proposal.member_id:
         # The proposer chooses the title, and may be a thief.
         text = _(

@@ -193,6 +193,8 @@ def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
     proposal = get_proposal(poll)
     try:
         check_effect(state, proposal)
+        if poll.get("baseline") is not None:
+            require(state.get_number(proposal["effect"]["name"]) == poll["baseline"], "bad_action")
         apply_effect(state, proposal, poll["chosen"])
     except RejectionError:
         state.close_poll(poll_id, "void")

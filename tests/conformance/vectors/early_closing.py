@@ -281,6 +281,10 @@ def build_supporter_vectors() -> list[Vector]:
     ranked = open_poll(make_election_effect("anna", "bert"), method="ranked", options=["Anna", "Bert"])
     opening = {"kind": "open", "proposal": median.proposal.signed.to_bytes(), "seconds": []}
     add_block_vector(vectors, "median under version 2", "its entry records the baseline", [opening], fixture=STATE)
+    passed = structs.replace(mark_passed(median, AT_MS), chosen=(50,))
+    for name, text, value in (("current", "it is enacted", 60), ("outdated", "it is void, and 70 stays", 70)):
+        fixture = STATE.with_policy(rules_version=2, rank_title=value).with_polls(passed)
+        add_block_vector(vectors, f"median with its baseline {name}", text, [], fixture=fixture)
     cases: list[tuple[str, str, PollState, list[Any]]] = [
         ("policy, one yes", "it fails, although an abstention makes the quorum", policy, ["yes", "abstain"]),
         ("policy, two yes", "it passes", policy, ["yes", "yes"]),

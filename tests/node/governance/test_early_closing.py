@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.node.governance.procedure.rpc_schemas import AmendProposal, GiveProxy
+from coopnode.node.governance.procedure.rpc_schemas import AmendProposal, GiveProxy, NominateCandidate
 from coopnode.node.governance.rpc_schemas import CastBallot, GetMinutes, GetProposal, VerifyMinutes
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
@@ -195,3 +195,40 @@ def test_early_ballot_is_refused_with_the_candidate_who_has_not_answered(coop: I
     advance_time(coop, 3)
     cast_ballots(coop, poll, bert="cora")
     assert coop.run_operation("bert", rpc(GetProposal), proposal=poll)["own_ballot"]["ballot"]
+
+
+def open_election(coop: InMemoryCoop, **fields: Any) -> str:
+    election = {"kind": "elect", "office": "board", "candidates": [coop["anna"].member_id.hex()], "term_ms": DAY_MS}
+    return propose(coop, effect=election, **fields)
+
+
+def get_own_ballot(coop: InMemoryCoop, name: str, poll: str) -> Any:
+    return coop.run_operation(name, rpc(GetProposal), proposal=poll)["own_ballot"]
+
+
+@pytest.mark.parametrize(("method", "choice"), [("approval", "{}"), ("ranked", "{} > anna"), ("score", "{}=5, anna=2")])
+def test_early_ballot_outlasts_a_nomination(coop: InMemoryCoop, method: str, choice: str) -> None:
+    # Nominees are listed in order of their IDs, so the second one takes the number of the first.
+    second, first = sorted(("bert", "cora"), key=lambda name: coop[name].member_id)
+    poll = open_election(coop, secret=False, method=method)
+    coop.run_operation(first, rpc(NominateCandidate), proposal=poll, candidate=first)
+    advance_time(coop, 3)
+    cast_final_ballots(coop, poll, anna=choice.format(first))
+    coop.run_operation(first, rpc(NominateCandidate), proposal=poll, candidate=second)
+    advance_time(coop, 3)
+
+    ballot = get_own_ballot(coop, "anna", poll)
+    assert not ballot["is_final"]
+    assert coop["bert"].context.database.read(lambda tx: tx.gossip_items.get_by_id(bytes.fromhex(ballot["ballot"])))
+    assert ballot["choice"] == {"approval": [2], "ranked": [2, 0], "score": [2, 0, 5]}[method]
+
+
+def test_secret_ballot_that_a_nomination_voids_is_shown_as_void(net: InMemoryCoop) -> None:
+    coop = net
+    coop.create_coop(*NAMES, "dora", "emil")
+    poll = open_election(coop, secret=True, method="approval")
+    advance_time(coop, 5)
+    cast_ballots(coop, poll, bert="anna")
+    coop.run_operation("cora", rpc(NominateCandidate), proposal=poll, candidate="bert")
+    advance_time(coop, 3)
+    assert "ballot is void" in get_own_ballot(coop, "bert", poll)["text"]

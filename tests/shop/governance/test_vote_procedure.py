@@ -78,6 +78,7 @@ def test_nomination_acceptance_and_resignation(net: InMemoryCoop, members: Membe
     for nominee in ("carl", "dora"):
         emil.run_ok("vote", "nominate", poll, nominee)
     assert "You are nominated in “Board”" in list_notices(net, "carl")
+    assert "“Board” has a new candidate" in list_notices(net, "anna")
     assert "not a candidate" in emil.run_failing("vote", "accept", poll)
     dora.run_ok("vote", "decline", poll)
     assert "which is final" in dora.run_failing("vote", "accept", poll)

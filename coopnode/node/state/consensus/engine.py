@@ -24,6 +24,7 @@ from coopnode.node.state import isolation, local_coop_state
 from coopnode.node.state.consensus import (
     attendance,
     block_dates,
+    carried_ballots,
     double_votes,
     mempool,
     own_ballots,
@@ -288,6 +289,7 @@ class ConsensusEngine:
         resubmit_after_key_change.track_statement(tx, statement)
         if statement.kind == statements.BALLOT:
             own_ballots.save_ballot(tx, own_ballots.OwnBallot(statement))
+            carried_ballots.track_ballot(tx, statement, self._get_coop().state.polls[statement.fields["proposal"]])
         return result.item
 
     def suspend_voting(self, tx: Transaction) -> None:
@@ -351,11 +353,12 @@ class ConsensusEngine:
         return rounds is not None and self._act_as_teller(validation, rounds, output)
 
     def _resubmit(self, validation: ValidationContext) -> Iterator[GossipItem]:
-        """Sign again what a change of our key voids."""
+        """Sign again what a change of our key or a nomination voids."""
         yield from resubmit_after_key_change.resubmit_statements(validation.tx, self.publish_statement)
         key_epoch = self._publisher.keys.identity.current.epoch
         if key_epoch and validation.state.members[self._member_id].epoch < key_epoch:
             yield from resubmit_after_key_change.recast_ballots(validation, key_epoch, self.publish_statement)
+        yield from carried_ballots.carry_ballots(validation, self._member_id, self.publish_statement)
 
     def _act_as_teller(self, validation: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
