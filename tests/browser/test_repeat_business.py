@@ -118,6 +118,9 @@ async def test_weekly_pickup_from_settings_to_standing_order(page: Page, shop: R
 
     flour = {"title": "Wheat flour, 1 kg", "currency": "EUR", "price_minor": 200}
     await shop.perform(rpc(AddListing), sku="w1", listing=flour)
+    await admin.goto(f"{url}/admin/subscribers")
+    await expect(admin.get_by_text("They have agreed to")).to_be_visible()
+    await check_page(admin, "admin-subscribers")
     await page.get_by_role("link", name="Standing orders").click()
     await page.get_by_role("button", name="Skip next order").click()
     await page.get_by_text("Edit", exact=True).click()

@@ -12,11 +12,14 @@ MODULE = Module(
     title=Message("Standing orders"),
     description=Message("Repeat a purchase every few weeks."),
     requires=["companies"],
-    operations={"operations": ["standing_order"]},
+    operations={"operations": ["standing_order"], "subscribers": ["subscriber"]},
     commands={"standing-order": Command("cli:standing_order", "Buying", "Repeat a purchase every few weeks.")},
     jobs={"service": ["standing_order"]},
-    admin_routes={"admin": ["/admin/standing-orders"]},
-    menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
+    admin_routes={"admin": ["/admin/standing-orders", "/admin/subscribers"]},
+    menu=[
+        MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read"),
+        MenuEntry("orders", Message("Subscribers"), "/admin/subscribers", "orders:read"),
+    ],
     providers={
         "notification": {"standing_order": "emails:build_notification"},
         "checkout": {"repeat": "checkout:RepeatField"},

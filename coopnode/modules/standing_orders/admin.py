@@ -1,4 +1,4 @@
-"""Admin pages for the member's own standing orders."""
+"""Admin pages for the member's own standing orders, and for its subscribers."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.standing_orders import forms, operations
-from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
+from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders, ListSubscribers
 from coopnode.shop.cart.pages.cart import load_cart
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
@@ -45,6 +45,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, forms.parse_edit(form, await load_cart(node, request)))
         return see_other(PATH, done=flash("standing_order_saved", "Saved."))
 
+    async def load_subscribers(request: web.Request, _form: Form) -> PageValues:
+        return {"subscribers": (await admin.execute(request, ListSubscribers())).subscribers}
+
+    yield AdminPage(admin, "/admin/subscribers", "admin/subscribers.html", load_subscribers).route(ListSubscribers)
     page = AdminPage(admin, PATH, "admin/standing_orders.html", load)
     yield page.route(ListStandingOrders)
     yield page.form("", save_standing_order, CreateStandingOrder)

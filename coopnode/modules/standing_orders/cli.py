@@ -69,9 +69,7 @@ def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> Non
         status = f"paused. {view.problem or ''}" if view.is_paused else f"next on {view.next_date}"
         output.print_line(f"{view.id[:8]}  weeks between orders: {view.interval_weeks}, {status}".rstrip())
         for part in view.parts:
-            items = ", ".join(
-                f"{format_with_unit(item.quantity, item.unit_label or 'x')} {item.title}" for item in part.items
-            )
+            items = _format_items(part)
             total = part.current_total.text if part.current_total and part.is_complete else "not available as ordered"
             consent = " (higher than agreed: see `coopnode standing-order accept-prices`)" if part.needs_consent else ""
             output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())
@@ -81,5 +79,24 @@ def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> Non
         output.print_line("No standing orders. Start one with `coopnode standing-order create`.")
 
 
+def _print_subscribers(result: schemas.SubscriberList) -> None:
+    rows = [
+        (
+            row.name,
+            row.phone or row.email,
+            row.next_date,
+            _format_items(row.part),
+            "yes" if row.needs_attention else "",
+        )
+        for row in result.subscribers
+    ]
+    output.print_table(("name", "contact", "next order", "items", "needs attention"), rows)
+
+
+def _format_items(part: schemas.StandingPartView) -> str:
+    return ", ".join(f"{format_with_unit(item.quantity, item.unit_label or 'x')} {item.title}" for item in part.items)
+
+
 add_operation(standing_order, schemas.CreateStandingOrder, _print, "2027-00012 --weeks 2 --next 2027-03-08")
 add_operation(standing_order, schemas.ListStandingOrders, _print)
+add_operation(standing_order, schemas.ListSubscribers, _print_subscribers, name="subscribers")

@@ -136,6 +136,8 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
                 yield _("{label}: {value}", label=item.title, value=_("not available as ordered"))
         if part.is_reduced and part.is_day_available:
             yield _("Items that are out of stock when it is ordered will be left out.")
+        elif part.current_total and not any(item.is_available for item in part.items):
+            yield _("Unless it is back in stock in time, you will get nothing from {name}.", name=part.member_name)
         elif not part.is_complete or not part.is_day_available:
             yield _(
                 "{name} may not be able to supply it as usual. If so, you will be asked first.", name=part.member_name

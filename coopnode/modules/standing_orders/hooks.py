@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders import operations, subscribers
 from coopnode.modules.standing_orders.models import decode_standing_order
 from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders
 from coopnode.modules.standing_orders.tables import StandingOrderTable
@@ -51,7 +51,9 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @state_hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
-    """Count the member's standing orders that the node has had to pause."""
+    """Count the member's standing orders that the node has had to pause, and the subscribers' that are held up."""
     orders = map(decode_standing_order, tx.table(StandingOrderTable).list_by_account(0))
     count = sum(order.is_paused and order.problem is not None for order in orders)
     yield state_hooks.MemberTask(_("Interrupted standing orders"), count, "/admin/standing-orders", "purchasing:read")
+    held_up = subscribers.count_held_up(tx, context)
+    yield state_hooks.MemberTask(_("Subscribers' orders on hold"), held_up, "/admin/subscribers", "orders:read")

@@ -33,6 +33,10 @@ MIN_NOTICE_MS = 12 * HOUR_MS
 """How long the order waits after a notice that was late, unless it would miss a cut-off."""
 REOPENING_DELAY_MS = HOUR_MS
 """How long after a seller's holiday a postponed order leaves, in case the seller's clock is behind."""
+RESTOCK_CHECK_MS = HOUR_MS
+"""How often an order that is mostly sold out looks at the stock again."""
+LAST_CALL_MS = 3 * HOUR_MS
+"""How long before the cut-off such an order leaves with whatever there is."""
 MAX_HISTORY = 12
 NOTIFICATION_SIDE = "standing_order"
 """Marks the notifications about a standing order, whose ID takes the place of an order's."""
@@ -71,11 +75,12 @@ MEMBER = StandingOrderOwner()
 
 
 class PostponedOrder(Struct, frozen=True):
-    """A seller's part of a past date, which leaves when their holiday is over."""
+    """A seller's part of a past date, which leaves when their holiday is over or they have restocked."""
 
     day: date
     seller: bytes
     order_at_ms: int
+    awaits_stock: bool = False
 
 
 class StandingOrder(Struct, kw_only=True):

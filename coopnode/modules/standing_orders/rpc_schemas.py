@@ -45,7 +45,9 @@ class StandingPartView(Struct, kw_only=True):
     late_order_ms: int | None
     """When it is then ordered instead; None if it is skipped."""
     postponed_until_ms: int | None
-    """When the last date's order leaves, if it still waits for the seller to reopen."""
+    """When the last date's order leaves, if it still waits for the seller to reopen or restock."""
+    is_awaiting_stock: bool
+    """Whether it waits for the latter, in which case that is only the time of the next check."""
     delivery_date: str
     """The day that the next order will ask for; empty if the method has no fixed days."""
     is_day_available: bool
@@ -98,6 +100,35 @@ class StandingOrderList(Struct):
     """Standing orders by their next date."""
 
     standing_orders: list[StandingOrderView]
+
+
+class SubscriberView(Struct, kw_only=True):
+    """A buyer's standing order with this shop."""
+
+    name: str
+    email: str
+    phone: str
+    interval_weeks: int
+    next_date: str
+    part: StandingPartView
+
+    @property
+    def needs_attention(self) -> bool:
+        """Whether an order is held up, or the next one would be."""
+        part = self.part
+        return part.is_awaiting_stock or part.is_awaiting_approval or part.needs_consent or not part.is_complete
+
+
+class SubscriberList(Struct):
+    """The subscribers who need attention, and then the others by their next date."""
+
+    subscribers: list[SubscriberView]
+
+
+class ListSubscribers(RpcRequest[SubscriberList], tag="subscriber.list"):
+    """List the standing orders that buyers on your site have with your shop."""
+
+    permission = Permission.ORDERS_READ
 
 
 class ListStandingOrders(RpcRequest[StandingOrderList], tag="standing_order.list"):

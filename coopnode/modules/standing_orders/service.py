@@ -112,6 +112,13 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     while standing.next_date <= latest:
         if (was_sent := _was_sent(tx, context, standing)) or (is_due and standing.next_date == latest):
             drafts = _list_open_drafts(tx, context, standing)
+            if not was_sent:
+                short = {
+                    draft.seller
+                    for draft in drafts
+                    if _await_stock(tx, context, standing, draft.seller, standing.next_date)
+                }
+                drafts = [draft for draft in drafts if draft.seller not in short]
             if drafts:
                 _order(tx, context, standing, drafts, was_sent=was_sent)
             day = standing.next_date
@@ -265,12 +272,26 @@ def _list_open_drafts(tx: Transaction, context: NodeContext, standing: StandingO
 def _postpone(
     tx: Transaction, context: NodeContext, standing: StandingOrder, seller: bytes, day: date
 ) -> PostponedOrder | None:
-    order_at_ms = views.find_late_order_ms(tx, context, standing, seller, day, context.env.now_ms())
+    """Return when a seller who is closed or sold out gets a date's order instead; None if that is too late."""
+    now_ms = context.env.now_ms()
+    drafts = [draft for draft in standing.drafts if draft.seller == seller]
+    if not any(views.find_holiday(tx, context, standing, draft, day, now_ms) for draft in drafts):
+        return _await_stock(tx, context, standing, seller, day)
+    order_at_ms = views.find_late_order_ms(tx, context, standing, seller, day, now_ms)
     return None if order_at_ms is None else PostponedOrder(day, seller, order_at_ms)
 
 
+def _await_stock(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, seller: bytes, day: date
+) -> PostponedOrder | None:
+    drafts = (draft for draft in standing.drafts if draft.seller == seller)
+    times_ms = [views.find_restock_check_ms(tx, context, standing, draft, day) for draft in drafts]
+    check_ms = min(filter(None, times_ms), default=None)
+    return None if check_ms is None else PostponedOrder(day, seller, check_ms, awaits_stock=True)
+
+
 def _order_postponed(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
-    """Order from the sellers who have reopened, unless the next order has become due as well."""
+    """Order from the sellers who have reopened or restocked, unless the next order has become due as well."""
     now_ms = context.env.now_ms()
     if now_ms >= standing.scheduled_ms:
         standing.drop_postponed()
@@ -285,6 +306,8 @@ def _order_postponed(tx: Transaction, context: NodeContext, standing: StandingOr
                 standing.postponed.append(later)
             else:
                 standing.mark_left_out(part.day)
+        elif later := _await_stock(tx, context, standing, part.seller, part.day):
+            standing.postponed.append(later)
         elif drafts:
             past = msgspec.structs.replace(standing, next_date=part.day)
             _order(tx, context, past, drafts, was_sent=False)

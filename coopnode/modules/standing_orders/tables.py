@@ -40,6 +40,10 @@ class StandingOrderTable(FeatureTable):
         """Return an account's standing orders."""
         return self._select(StandingOrderRow, "WHERE account_id = ? ORDER BY id", (account_id,))
 
+    def list_active(self) -> list[StandingOrderRow]:
+        """Return the standing orders that are not paused."""
+        return self._select(StandingOrderRow, "WHERE wake_at_ms IS NOT NULL ORDER BY id", ())
+
     def list_active_owners(self) -> list[int]:
         """Return the account ID of each standing order that is not paused."""
         sql = "SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL ORDER BY 1"

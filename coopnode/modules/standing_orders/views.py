@@ -36,7 +36,7 @@ def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -
     """Return a standing order with what its next order would cost."""
     day = standing.get_latest_due_date(context.env.now_ms())
     company = tx.table(CompanyTable).get(standing.owner.account_id)
-    parts = [_build_part(tx, context, standing, draft, day) for draft in standing.drafts]
+    parts = [build_part(tx, context, standing, draft, day) for draft in standing.drafts]
     user = tx.table(BuyerUserTable).get(standing.owner.user_id) if company else None
     return StandingOrderView(
         id=standing.standing_id.hex(),
@@ -124,9 +124,32 @@ def find_late_order_ms(
     return order_at_ms
 
 
-def _build_part(
+def find_restock_check_ms(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date
+) -> int | None:
+    """Return when to try again if most of a draft's value is sold out and its cut-off is not near; otherwise None.
+
+    A weekly box is often sold out between one round and the next harvest.
+    """
+    schedule = find_schedule(tx, context, draft)
+    wanted = standing.get_delivery_date(draft, day, schedule)
+    if schedule is None or not wanted or any(other.stops for other in standing.drafts):
+        return None
+    now_ms = context.env.now_ms()
+    last_call_ms = schedule.get_cutoff_ms(date.fromisoformat(wanted)) - models.LAST_CALL_MS
+    items, total = _estimate(tx, context, standing, draft)
+    if now_ms >= last_call_ms or total is None or all(item.is_available for item in items):
+        return None
+    (rest,) = _estimate_cart(tx, context, standing, draft, ignore_stock=False)
+    if _can_deliver(rest, draft) and 2 * rest.total.total_minor >= total.minor:
+        return None
+    return min(now_ms + models.RESTOCK_CHECK_MS, last_call_ms)
+
+
+def build_part(
     tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, day: date
 ) -> StandingPartView:
+    """Return what one seller's part of a date's order would be."""
     limit = draft.price_limit
     schedule = find_schedule(tx, context, draft)
     assert limit is not None, "a standing order always has price limits"
@@ -156,18 +179,20 @@ def _build_part(
         holiday=holiday,
         late_order_ms=find_late_order_ms(tx, context, standing, draft.seller, day, order_at_ms) if holiday else None,
         postponed_until_ms=next((part.order_at_ms for part in standing.postponed if part.seller == draft.seller), None),
+        is_awaiting_stock=any(part.awaits_stock for part in standing.postponed if part.seller == draft.seller),
         agreed_total=agreed,
         current_total=current,
         is_reduced=not all(item.is_available for item in items) and bool(fit_to_stock(tx, context, standing, draft)[1]),
         needs_consent=current is not None
         and (current.currency != limit.currency or current.minor > limit.max_total_minor),
-        is_awaiting_approval=_is_awaiting_approval(tx, context, standing, draft),
+        is_awaiting_approval=is_awaiting_approval(tx, context, standing, draft),
     )
 
 
-def _is_awaiting_approval(
+def is_awaiting_approval(
     tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
 ) -> bool:
+    """Return whether the last order from a draft's seller is not placed, because the buyer has to approve a change."""
     last_day = max((day for day, outcome in standing.history if outcome is models.Outcome.ORDERED), default=None)
     if last_day is None:
         return False

@@ -19,13 +19,14 @@ from coopnode.common.features import get_modules
 from coopnode.common.i18n import Message
 from coopnode.modules.companies import removal, transfer
 from coopnode.modules.companies.tables import CompanyTable, PurchaseStatus
-from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders import operations, subscribers
 from coopnode.modules.standing_orders import service as scheduler
 from coopnode.modules.standing_orders.rpc_schemas import (
     ChangeStandingOrder,
     CreateStandingOrder,
     EditStandingOrder,
     ListStandingOrders,
+    ListSubscribers,
 )
 from coopnode.modules.standing_orders.service import pause_standing_order
 from coopnode.modules.standing_orders.tables import StandingOrderTable
@@ -192,6 +193,42 @@ def test_shortage_does_not_hold_up_the_other_goods(site: Site, salt_milli: int, 
     site.run_at("2027-04-03 04:00Z")
     assert site.run_at("2027-04-05 04:00Z") == []
     assert site.list_sales() == [FIRST, ("accepted", total_minor, "2027-03-30"), ("accepted", 800, "2027-04-06")]
+
+
+@pytest.mark.parametrize(("restocked", "status"), [("08:30", "accepted"), ("13:30", "rejected")])
+def test_sold_out_order_waits_for_stock_until_the_cutoff_is_near(site: Site, restocked: str, status: str) -> None:
+    site.start_as_consumer()
+    site.shop.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=0)
+    ((_, _, notice),) = site.run_at("2027-03-27 04:00Z")
+    assert "Unless it is back in stock in time" in notice
+    for moment in sorted(["04:00", "05:00", "12:59", "13:00", "14:00", restocked]):  # The cut-off is at 16:00 UTC.
+        if moment == restocked:
+            site.shop.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=9_000)
+        site.run_at(f"2027-03-29 {moment}Z")
+        assert site.view().parts[0].is_awaiting_stock == (moment < min(restocked, "13:00"))
+    assert [row["status"] for row in site.shop.list_orders("anna", sort="date")["orders"]] == ["accepted", status]
+
+
+def test_seller_sees_which_subscribers_are_held_up(tmp_path: Path) -> None:
+    site = Site(replace(create_company_environment(tmp_path), home="anna"))
+    with closing(site.shop.net):
+        set_time(site.shop, "2027-03-22 10:00Z")
+        set_days(site.shop)
+        site.start_as_consumer()
+        site.shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
+        (subscriber,) = site.shop.net.run_operation("anna", rpc(ListSubscribers))["subscribers"]
+        assert (subscriber["name"], subscriber["email"]) == (CUSTOMER["name"], CLARA)
+        assert (subscriber["part"]["needs_consent"], site.company.call(subscribers.count_held_up)) == (True, 0)
+        site.run_at("2027-03-27 04:00Z")
+        site.run_at("2027-03-29 04:00Z")
+        assert site.company.call(subscribers.count_held_up) == 1
+        site.change("pause")
+        assert site.shop.net.run_operation("anna", rpc(ListSubscribers))["subscribers"] == []
+
+
+def test_seller_does_not_see_the_subscribers_of_other_shops(site: Site) -> None:
+    site.start_as_consumer()
+    assert site.shop.net.run_operation("bert", rpc(ListSubscribers))["subscribers"] == []
 
 
 def test_shortage_leaves_no_room_for_a_higher_price(site: Site) -> None:

@@ -119,6 +119,7 @@ ACCESS = {
     "/admin/shopping-lists": ("OMA", "OM"),
     "/admin/suppliers": ("OMA", "OM"),
     "/admin/reorder": ("OMA", "OM"),
+    "/admin/subscribers": ("OMFA", ""),
     "/admin/standing-orders": ("OMA", "OM"),
     "/admin/group-buys": ("OMA", "OM"),
     "/admin/rfqs": ("OMA", "OM"),
