@@ -28,6 +28,7 @@ MODULE = Module(
     },
     hooks={
         "hooks": ["advance_order", "list_obligations", "list_tasks", "order_changed"],
+        "destinations": ["list_destinations"],
         "service": ["open_customer_accounts"],
         "supplier_credit": ["list_ledger_entries"],
         "privacy": ["build_privacy_fact"],

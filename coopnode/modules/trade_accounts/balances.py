@@ -19,6 +19,7 @@ from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable, TradeOrderRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -140,6 +141,8 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
     if account.currency != order.currency or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         return None  # what is due back is then refunded like any payment
     if row.balance_minor > 0:
+        if is_prepaid_paused(tx, row.customer_id):
+            return None
         kind = OrderEventKind.CONFIRM_PAYMENT
         shares, spare_minor = _spread_over_invoices(table, row.customer_id)
         amount_minor = min(row.balance_minor, shares[thread_id] + spare_minor)
@@ -147,6 +150,18 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
         kind = OrderEventKind.REFUND
         amount_minor = min(-row.balance_minor, row.prepaid_minor)
     return _build_credit_event(order, kind, amount_minor) if amount_minor > 0 else None
+
+
+def get_prepaid_key(tx: Transaction, customer_id: bytes) -> destinations.DestinationKey:
+    """Return what the owner confirms of a customer's prepaid credit after a recovery: all its top-ups."""
+    entries = tx.table(TradeAccountTable).list_credits(customer_id)
+    top_ups = " ".join(entry.thread_id.hex() for entry in entries if entry.amount_minor > 0)
+    return destinations.DestinationKey(destinations.TRADING_TERMS, top_ups)
+
+
+def is_prepaid_paused(tx: Transaction, customer_id: bytes) -> bool:
+    """Return whether a customer's prepaid credit must pay nothing until the owner has confirmed it."""
+    return destinations.is_under_review(tx) and destinations.is_paused(tx, get_prepaid_key(tx, customer_id))
 
 
 def _spread_over_invoices(table: TradeAccountTable, customer_id: bytes) -> tuple[Counter[bytes], int]:

@@ -12,6 +12,7 @@ from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -60,13 +61,15 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     elif body["type"] == TradeMessageType.HOME:
         moves.apply_home(mailbox, message, account)
     elif body["type"] == TradeMessageType.TERMS:
-        _apply_terms(mailbox, message, account, previous)
+        with destinations.review_if_suspect(mailbox.tx, mailbox.context, mailbox.context.env, thread_id):
+            _apply_terms(mailbox, message, account, previous)
     elif body["type"] == TradeMessageType.STATEMENT:
         _apply_statement(mailbox.tx, message, account)
     elif is_seller:
         fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
         entry = CreditEntryRow(thread_id, account.customer_id, *fields)
-        _add_credit(mailbox.tx.table(TradeAccountTable), entry)
+        with destinations.review_if_suspect(mailbox.tx, mailbox.context, mailbox.context.env, thread_id):
+            _add_credit(mailbox.tx.table(TradeAccountTable), entry)
         balances.pay_from_top_up(mailbox, entry)
         balances.review_account(mailbox, account)
 

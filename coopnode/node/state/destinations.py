@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Callable, Collection, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import Any, NamedTuple, Protocol
 
 import msgspec
@@ -23,11 +23,14 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.node.state import suspect_threads
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import Transaction, hooks
 from coopnode.node.storage.hooks import Hook
 
 PAUSED = Message("This is paused since the recovery, until the shop's owner confirms it with `coopnode recover`.")
+TRADING_TERMS = "trading terms"
+"""The kind for what members and companies are granted. Meanwhile, the seller must accept their orders."""
 _REVIEW_KEY = "destination_review"
 _RECOVERY_KEY = "recovery_id"
 _SALT_BYTES = 16
@@ -69,7 +72,7 @@ class ShopFiles(Protocol):
 
     @property
     def keys(self) -> MemberKeys | None:
-        """None if they are not unlocked. Only a destination's `detail` may depend on them."""
+        """None if they are not unlocked. The review starts again once they are recovered."""
 
 
 class StoppedShop(NamedTuple):
@@ -113,6 +116,13 @@ def review_additions(tx: Transaction, shop: ShopFiles, env: Environment) -> Iter
         _save_review(tx, review)
 
 
+@contextmanager
+def review_if_suspect(tx: Transaction, shop: ShopFiles, env: Environment, thread_id: bytes) -> Iterator[None]:
+    """Like `review_additions`, for handling a thread that may have come back from a thief after the review."""
+    with review_additions(tx, shop, env) if suspect_threads.is_suspect(tx, thread_id) else nullcontext():
+        yield
+
+
 def get_recovery_id(tx: Transaction) -> bytes | None:
     """Return a value that each recovery changes. It tells a request that its session has ended meanwhile."""
     return tx.meta.get(_RECOVERY_KEY)
@@ -127,6 +137,11 @@ def is_paused(tx: Transaction, key: DestinationKey) -> bool:
     """Return whether a destination must not be used now. One with an empty value is never paused."""
     review = _load_review(tx) if key.value else None
     return review is not None and review.compute_id(key) not in review.confirmed
+
+
+def has_paused(tx: Transaction, shop: ShopFiles, kind: str) -> bool:
+    """Return whether any destination of a kind is paused. Raises NodeError if the settings file is invalid."""
+    return any(group[0].key.kind == kind for group in list_unconfirmed(tx, shop).values())
 
 
 def require_confirmed(tx: Transaction, key: DestinationKey) -> None:

@@ -121,7 +121,13 @@ def _own_stream(context: NodeContext, collection: str) -> StreamId:
 
 def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> dict[bytes, bytes]:
     """Return all of this member's records of one type (collection) in key order, all in memory at once."""
-    rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(_own_stream(context, collection), collection))
+    return load_own_collection(tx, context.member_id, collection)
+
+
+def load_own_collection(tx: Transaction, member_id: bytes, collection: str) -> dict[bytes, bytes]:
+    """Like `get_own_records`, for a caller that has only this node's member ID."""
+    stream = StreamId(member_id, records.get_stream_number(collection))
+    rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(stream, collection))
     rows |= tx.pending_edits.get_collection_edits(collection)
     return {key: value for key, value in sorted(rows.items()) if value is not None}
 

@@ -12,6 +12,7 @@ from typing import cast
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
@@ -161,11 +162,21 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
     elif offers.is_negotiated(order) and offers.find_short_lines(mailbox.tx, context, thread_id, order):
         _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
+    elif _may_have_planted_terms(mailbox.tx, context, order):
+        return False
     elif context.config.auto_accept_orders and not _needs_buyer_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
     return False
+
+
+def _may_have_planted_terms(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return whether an order can have a discount, credit or commission that awaits review after a recovery."""
+    if not destinations.is_under_review(tx) or is_entered_by_seller(order):
+        return False
+    has_terms = "referrer" in (order.request or {}) or loading.get_customer_id(context, order) is not None
+    return has_terms and destinations.has_paused(tx, context, destinations.TRADING_TERMS)
 
 
 def _has_missed_cutoff(tx: Transaction, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:

@@ -15,6 +15,7 @@ from coopnode.modules.trade_accounts.price_lists.contracts import load_audience
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListMessageRow, PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state import destinations
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MIB
@@ -193,7 +194,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if body["revision"] != head["revision" if body["part"] == HEAD else "parts_revision"]:
         return
     if channel.is_complete(head):
-        (_recover_own_list if channel.seller == mailbox.context.member_id else _activate_list)(mailbox, channel, head)
+        apply = _recover_own_list if channel.seller == mailbox.context.member_id else _activate_list
+        with destinations.review_if_suspect(mailbox.tx, mailbox.context, mailbox.context.env, thread_id):
+            apply(mailbox, channel, head)
 
 
 def _activate_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody) -> None:
