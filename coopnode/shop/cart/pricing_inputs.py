@@ -19,6 +19,7 @@ from coopnode.node.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.node.p2p import remote_catalogs
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.shop_country import INVOICE_SETTINGS_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
@@ -78,9 +79,17 @@ class SellerTerms:
             record = self.read_record(LISTING, key)
         else:
             record = try_decode_record(LISTING, key, remote.listing.value)
+        if record and "tax_bp" in record and self._charges_no_tax:
+            record = {name: value for name, value in record.items() if name not in ("tax_bp", "tax_category")}
         record = record and record | self.get_default_tax(record)
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
+
+    @cached_property
+    def _charges_no_tax(self) -> bool:
+        """Whether this is our own shop and it is exempt, so that a rate which a product still has must not apply."""
+        settings = self._tx.meta.get(INVOICE_SETTINGS_KEY) if self.is_own else None
+        return bool(settings and msgspec.json.decode(settings).get("exemption_reason"))
 
     @cached_property
     def visibility(self) -> CatalogVisibility:

@@ -208,8 +208,8 @@ def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
 
 
 def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -> None:
-    update_settings(order_env, exemption_reason="Small business, no VAT is charged.", automatic=True)
     order = order_env.buy()
+    update_settings(order_env, exemption_reason="Small business, no VAT is charged.", automatic=True)
     order_env.send_event("anna", order, "shipment")
     assert list_documents(order_env, order)[-1] == (
         "packing-slip",
@@ -380,3 +380,11 @@ def test_deposit_is_in_the_language_of_the_invoice(order_env: OrderEnvironment) 
 def test_credit_note_needs_an_invoice(order_env: OrderEnvironment) -> None:
     with pytest.raises(InvalidInputError, match="this order has no invoice"):
         order_env.send_event("anna", order_env.buy(), "credit_note")
+
+
+def test_exempt_shop_charges_no_tax_although_a_product_has_a_rate(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, exemption_reason="Small business")
+    order = order_env.buy(("flour", 2))
+    order_env.send_event("anna", order, "invoice")
+    view = order_env.view_order("bert", order)
+    assert (view["total"]["minor"], len(view["invoices"])) == (500, 1)
