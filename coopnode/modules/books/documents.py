@@ -13,12 +13,14 @@ from coopnode.modules.bills.service import list_documents, load_attachment
 from coopnode.modules.bills.tables import BillRecord
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices.models import DocumentFormat
 from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.ledger.entries import CUTOFF, LedgerEntry
 from coopnode.shop.ledger.exports import LedgerExport, write_list
 from coopnode.shop.ledger.periods import DateRange
+from coopnode.shop.orders.tables.orders import OrderTable
 
 _ALL_ROWS = 2**31 - 1
 _FileLoader = Callable[[DocumentFormat], tuple[str, bytes]]
@@ -62,18 +64,25 @@ def _iter_order_documents(
         file = load_document_file(tx, context, thread_id, kind, number, file_format)
         return file.filename, file.content
 
-    # By the seller's name, which is empty for this shop, and the number. A monthly invoice has several orders.
+    # By the seller, who is empty for this shop, and the number. A monthly invoice has several orders.
     documents = {}
     for entry in booked:
         if entry.order:
             kind = "credit-note" if entry.type == "credit_note" else "invoice"
-            documents[entry.party if entry.is_purchase else "", entry.number] = bytes.fromhex(entry.order_id), kind
+            thread_id = bytes.fromhex(entry.order_id)
+            documents[_identify_seller(tx, thread_id) if entry.is_purchase else b"", entry.number] = thread_id, kind
     # An invoice that is booked in another period would leave a gap in this one's numbers.
     for row in tx.table(IssuedInvoiceTable).list_after(-1, "", "", _ALL_ROWS):
         if period.first <= to_date(row.issued_ms, context.config.zone) <= period.last:
-            documents.setdefault(("", row.number), (row.thread_id, row.kind.replace("_", "-")))
+            documents.setdefault((b"", row.number), (row.thread_id, row.kind.replace("_", "-")))
     for (seller, number), (thread_id, kind) in documents.items():
         yield _get_purchase_prefix(thread_id) if seller else "", partial(load, thread_id, kind, number)
+
+
+def _identify_seller(tx: Transaction, thread_id: bytes) -> bytes:
+    """Return a purchase's seller, or the thread's ID if the order is gone. Names on invoices are not unique."""
+    row = tx.table(OrderTable).get(thread_id, OrderSide.BUYER)
+    return thread_id if row is None else row.member_id
 
 
 def _iter_bills(
