@@ -664,7 +664,7 @@ def _resolve_dates(context: NodeContext, order: OrderState, fields: Mapping[str,
         raise InvalidInputError("The payment date must not be in the future.")
     if "shipped_ms" not in fields:
         return fields
-    ordered_on = i18n.to_date(order.history[0].message.sent_at_ms, zone)
+    ordered_on = i18n.to_date(payment_status.get_earliest_shipping_ms(order), zone)
     if not ordered_on <= i18n.to_entered_date(fields["shipped_ms"], zone) <= today:
         raise InvalidInputError("The shipping date must be between the day of the order and today.")
     if any(

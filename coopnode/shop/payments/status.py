@@ -73,6 +73,7 @@ COLLECTING_EVENTS = frozenset(
         OrderEventKind.CONFIRM_REPAYMENT,
     }
 )
+MAX_LATE_ENTRY_MS = 31 * DAY_MS
 OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
 _TEST_PAGE = re.compile(
     r"https://((buy|donate|book)\.stripe\.com/test_|([a-z]+\.)?sandbox\.paypal\.com/)", re.IGNORECASE
@@ -470,7 +471,15 @@ def get_link_request(order: OrderState) -> OrderEvent | None:
 
 def get_shipped_ms(order: OrderState, event: OrderEvent) -> int:
     """Return when a `shipment` event took place, which may be before it was entered."""
-    return clamp_event_ms(order, event, event.body.get("shipped_ms", event.message.sent_at_ms))
+    stated_ms = event.body.get("shipped_ms", event.message.sent_at_ms)
+    if get_earliest_shipping_ms(order) <= stated_ms < order.history[0].message.sent_at_ms:
+        return stated_ms
+    return clamp_event_ms(order, event, stated_ms)
+
+
+def get_earliest_shipping_ms(order: OrderState) -> int:
+    """Return the earliest time at which an order's goods can have left. Staff may enter an order afterward."""
+    return order.history[0].message.sent_at_ms - (MAX_LATE_ENTRY_MS if is_entered_by_seller(order) else 0)
 
 
 def clamp_event_ms(order: OrderState, event: OrderEvent, stated_ms: int) -> int:

@@ -12,7 +12,7 @@ import pytest
 from coopnode.common.i18n import to_date
 from coopnode.common.inputs import parse_date_ms
 from tests.modules.admin_api.api_shop import ApiShop, serve_shop
-from tests.support.order_environment import OrderEnvironment
+from tests.support.order_environment import CUSTOMER, OrderEnvironment
 
 pytestmark = pytest.mark.quick
 
@@ -236,3 +236,23 @@ async def test_order_with_an_invalid_sku_is_refused(market: OrderEnvironment) ->
             for sku in (" oats", "oats\x9e", "x" * 500):
                 response = await shop.call("POST /orders", fields | {"items": [{"sku": sku, "quantity": 1}]})
                 assert response.status == 400, (fields, sku)
+
+
+async def test_order_and_delivery_of_an_earlier_day_are_replayed_with_their_date(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.json("PUT /products/oats", {"title": "Oats", "price_minor": 100, "currency": "EUR", "tax_bp": 700})
+        await shop.json("PUT /stock/oats", {"quantity": 100})
+        context = market.net["anna"].context
+        sold_ms = context.env.now_ms() + MINUTE_MS
+        market.net.clock.tick(24 * 60)
+        customer = {"name": "Ada", "billing_address": CUSTOMER["shipping_address"]}
+        sale = {"items": [{"sku": "oats", "quantity": 10}], "customer": customer, "occurred_at_ms": sold_ms}
+        path = f"/orders/{(await shop.json('POST /orders', sale))['id']}"
+        too_early = await shop.call(f"POST {path}/shipments", {"shipped_ms": sold_ms - 40 * 24 * 60 * MINUTE_MS})
+        assert too_early.status == 400
+        await shop.json(f"POST {path}/shipments", {"status": "delivered", "shipped_ms": sold_ms + MINUTE_MS})
+        count = {"quantity": 90, "reason": "count", "counted_at_ms": sold_ms + 2 * MINUTE_MS}
+        assert (await shop.json("PUT /stock/oats", count))["quantity"] == 90
+        order = await shop.json(f"POST {path}/invoices", {})
+        invoice = (await shop.call(f"GET {path}/invoices/{order['invoices'][0]['number']}?format=ubl")).text
+        assert f"ActualDeliveryDate>{to_date(sold_ms, context.config.zone)}<" in invoice
