@@ -354,6 +354,10 @@ class SimulatedMarket:
                 self.lost_sale_shops.add(name)
             # a guest order canceled only on this node is active again, although its stock was returned
             self.physical[name, sku] += max(0, sold[name, sku] - before[name, sku])
+        for (seller, sku), quantity in (before - sold).items():
+            if seller != name:  # Both sides have now lost the sale, whose goods stay deducted from the seller's stock.
+                self.supply[seller, sku] -= quantity
+                self.lost_sale_shops.add(seller)
         if any(
             shop.context.database.read(_holds_relayed_messages, self.net[name].member_id)
             for shop in self.net.members.values()
