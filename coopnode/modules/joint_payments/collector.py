@@ -192,8 +192,12 @@ def _get_free_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int
 
 
 def _get_usable_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int:
-    reserved_minor = get_reserved_minor(payment, sum(row.share.advance_minor for row in covered))
-    return max(0, _get_free_minor(payment, covered) - reserved_minor)
+    advance_minor = sum(row.share.advance_minor for row in covered)
+    free_minor = _get_free_minor(payment, covered)
+    # A dearer substitute must not hold an order while the buyer is owed more than it adds.
+    added_minor = sum(min(row.share.unpaid_minor, row.share.added_minor) for row in covered)
+    is_small_addition = not advance_minor and 2 * added_minor <= free_minor
+    return max(added_minor if is_small_addition else 0, free_minor - get_reserved_minor(payment, advance_minor))
 
 
 def get_releasable_minor(payment: OrderState, covered: Sequence[CoveredOrder]) -> int:

@@ -29,6 +29,7 @@ from coopnode.shop.cart.checkout import list_checkout_orders
 from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders import handlers, loading
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData, SubmitOrderAction
 from coopnode.shop.orders.tables.order_rows import move_checkout
@@ -426,6 +427,19 @@ def test_money_that_was_due_back_pays_an_order_only_with_consent(
     else:
         coop.run("bert", schemas.ApplyJointRefund, reference=cart.reference)
     assert (coop.list_statuses(cart), coop.get_debt("anna"), list_tasks(coop)) == (["paid"] * 3, 1_190, [])
+
+
+@pytest.mark.parametrize(("price_minor", "status"), [(1_235, "paid"), (2_000, "partly_paid")])
+def test_small_addition_is_paid_from_a_larger_refund(coop: CollectingCoop, price_minor: int, status: str) -> None:
+    cart = coop.check_out(cara=1, anna=1)
+    coop.import_transfer(cart, 2_380)
+    coop.cancel_and_refund("cara", cart)
+    order = cart.orders["anna"]
+    sku = coop.env.view_order("anna", order)["lines"][0]["sku"]
+    coop.run("anna", AmendOrder, order=order, changes={"prices": {sku: price_minor}})
+    amendment = coop.env.view_order("anna", order)["pending_amendment"]["id"]
+    send_as_buyer(coop, cart, order, OrderEventKind.ACCEPT_AMENDMENT, amendment=amendment)
+    assert (coop.list_statuses(cart)[1], coop.get_balance(cart)) == (status, price_minor - 2_380)
 
 
 @pytest.mark.parametrize(("first", "second"), [({}, {"method": "cash"}), ({"method": "cash"}, {}), ({}, {})])
