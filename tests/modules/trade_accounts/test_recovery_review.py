@@ -84,6 +84,6 @@ def test_planted_prices_and_terms_are_listed_and_removed(env: OrderEnvironment) 
     env.post.execute("anna", rpc(GrantLicense), members=["bert"], commission_bp=5_000)
     start_review(env)
     assert buy(env)["status"] == "ordered"
-    decide(env, "Trade account", "Member discount", "Price list", "Storefront commission")
+    decide(env, "Trade account of bert", "Member discount", "Price list", "Storefront commission")
     assert list_paused(env) == {}
     assert buy(env)["total"]["minor"] == 1_000
