@@ -467,7 +467,7 @@ class CatalogPublisher:
             catalog_history.queue_derived_edits(tx, [(PROFILE, PROFILE_KEY, profile)])
         current_epoch = tx.meta.get_int("own_epoch")
         drafts = self._apply_edits(tx) if tx.pending_edits.count() else {}
-        for number in OWN_STREAMS:
+        for number in OWN_STREAMS if current_epoch else ():
             if number not in drafts and self._needs_new_epoch(tx, number, current_epoch):
                 drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))
         published = []
