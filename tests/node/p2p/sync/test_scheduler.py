@@ -292,13 +292,12 @@ async def test_stream_waiting_for_busy_peer_releases_its_slot(
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
+        # The node may ask this peer for bert's catalog as well, and would drop it for a wrong answer.
+        if not isinstance(message, (DeltaRequest, TrieRequest)) or message.member_id != context.member_id:
+            return honest_responder(context)(message)
         if isinstance(message, DeltaRequest):
             return no_deltas_response(message, cora_head)
-        return (
-            peer_catalog.serve_nodes(message)
-            if isinstance(message, TrieRequest)
-            else honest_responder(context)(message)
-        )
+        return peer_catalog.serve_nodes(message)
 
     cora = await scenario.peers.enter_async_context(connect_peer(context, scenario.anna, reply))
     await cora.send(PushMessage([cora_head.signed.to_bytes()], [], []))
@@ -320,13 +319,12 @@ async def test_stalled_sync_yields_its_slot(
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
+        # The node may ask this peer for bert's catalog as well, and would drop it for a wrong answer.
+        if not isinstance(message, (DeltaRequest, TrieRequest)) or message.member_id != context.member_id:
+            return honest_responder(context)(message)
         if isinstance(message, DeltaRequest):
             return no_deltas_response(message, cora_head)
-        return (
-            peer_catalog.serve_nodes(message)
-            if isinstance(message, TrieRequest)
-            else honest_responder(context)(message)
-        )
+        return peer_catalog.serve_nodes(message)
 
     cora = await scenario.peers.enter_async_context(connect_peer(context, scenario.anna, reply))
     await cora.send(PushMessage([cora_head.signed.to_bytes()], [], []))
