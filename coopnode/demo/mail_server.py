@@ -5,6 +5,7 @@ from __future__ import annotations
 import queue
 import socketserver
 import threading
+from contextlib import suppress
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 
@@ -37,6 +38,10 @@ class _SmtpHandler(socketserver.StreamRequestHandler):
     server: DemoMailServer
 
     def handle(self) -> None:
+        with suppress(ConnectionError):  # The demo may stop a shop while it is sending.
+            self._answer_commands()
+
+    def _answer_commands(self) -> None:
         self.wfile.write(b"220 demo\r\n")
         while (command := self.rfile.readline().strip().upper()) not in (b"", b"QUIT"):
             if command == b"DATA":
