@@ -133,9 +133,8 @@ def _iter_key_actions(validation: ValidationContext, online_since_ms: Mapping[by
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
         log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
-        if log and not _awaits_count(
-            validation, entry.member_id, log[0].statement_id, online_since_ms.get(entry.member_id, 0)
-        ):
+        online_ms = online_since_ms.get(entry.member_id, 0)
+        if log and not _awaits_count(validation, entry.member_id, log[0].statement_id, online_ms):
             yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
 
 
