@@ -44,6 +44,11 @@ def iter_entries(tx: Transaction, context: NodeContext) -> Iterator[LedgerEntry]
         )
 
 
+def get_entry_id(record: BillRecord) -> str:
+    """Return the ID of the entries that book a commission's invoice or credit note."""
+    return f"bill {record.thread_id.hex()}"
+
+
 def _build_accrual(tx: Transaction, context: NodeContext, key: BillKey, amount_minor: int) -> LedgerEntry:
     entry = _start_entry(tx, context, key, get_month_end(key.month))
     return replace(
@@ -71,7 +76,7 @@ def _start_entry(tx: Transaction, context: NodeContext, key: BillKey, day: date)
 def _build_document(tx: Transaction, context: NodeContext, record: BillRecord) -> LedgerEntry:
     zone = context.config.zone
     entry = _start_entry(tx, context, record.key, to_date(record.at_ms, zone))
-    entry = replace(entry, id=f"bill {record.thread_id.hex()}", sent_ms=record.sent_ms)
+    entry = replace(entry, id=get_entry_id(record), sent_ms=record.sent_ms)
     if invoice := service.find_invoice(tx, record):
         other = invoice.seller if entry.is_purchase else invoice.buyer
         home = invoice.seller.country

@@ -11,9 +11,11 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message, to_date
 from coopnode.modules.bills.service import list_documents, load_attachment
 from coopnode.modules.bills.tables import BillRecord
+from coopnode.modules.books.bills import get_entry_id
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.treasury.bills import FEE
 from coopnode.shop.invoices.models import DocumentFormat
 from coopnode.shop.invoices.operations import load_document_file
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
@@ -93,10 +95,12 @@ def _iter_bills(
             return attachment
         raise NotFoundError("Document {number} is not stored here. It was erased, or never sent.", number=record.number)
 
-    wanted = {(entry.number, entry.is_purchase) for entry in booked if not entry.order}
+    entry_ids = {entry.id for entry in booked}
+    numbers = {(entry.number, entry.is_purchase) for entry in booked if not entry.order}
     for record in list_documents(tx, context) if context.coop else ():
         is_purchase = record.key.creditor != (b"" if is_coop else context.member_id)
-        if (record.number, is_purchase) in wanted:
+        # Fees are booked from the co-op's journal, which has only the number. Other issuers each count from 1.
+        if (record.number, is_purchase) in numbers if record.key.charge == FEE else get_entry_id(record) in entry_ids:
             yield _get_purchase_prefix(record.thread_id) if is_purchase else "", partial(load, record)
 
 

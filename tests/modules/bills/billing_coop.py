@@ -42,9 +42,9 @@ def open_coop(directory: Path) -> OrderEnvironment:
     return env
 
 
-def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
+def sell(env: OrderEnvironment, *, is_direct: bool = True, referrer: str = "bert", buyer: str = "cara") -> str:
     def place_order(tx: Transaction, context: NodeContext) -> str:
-        via = {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}}
+        via = {"referrer": {"member": env.net[referrer].member_id, "storefront": "corner"}}
         limit = buyer_automation.PriceLimit(30_000, "EUR")
         return buyer_automation.request_quote(
             MessageBox(tx, context),
@@ -57,8 +57,8 @@ def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
             price_limit=limit,
         ).hex()
 
-    env.send_event("anna", order := env.post.execute("cara", place_order), "shipment")
-    env.send_event("cara", order, "receive")
+    env.send_event("anna", order := env.post.execute(buyer, place_order), "shipment")
+    env.send_event(buyer, order, "receive")
     if is_direct:
         env.send_event("anna", order, "confirm_payment")
     publish_all_accounts(env.post)

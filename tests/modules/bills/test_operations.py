@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.bank.rpc_schemas import AssignBankTransaction, ListBankTransactions, ReopenBankTransaction
 from coopnode.modules.bills import service
-from coopnode.modules.bills.rpc_schemas import IssueBill, SetCoopDetails
+from coopnode.modules.bills.rpc_schemas import IssueBill, ListBills, SetCoopDetails
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.modules.books.operations import export_books
 from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
@@ -27,10 +28,23 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.emails import decode_email
 from coopnode.shop.invoices.emails import iter_attachments
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.treasury.journal_books import JournalBooks
 from coopnode.shop.treasury.reports import load_journal
 from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry, SetTreasuryAccount
-from tests.modules.bills.billing_coop import COOP_IBAN, MONTH, PARTY, download, get_bill, issue, open_coop, pay, sell
+from tests.modules.bills.billing_coop import (
+    CONTACT,
+    COOP_IBAN,
+    MONTH,
+    PARTY,
+    download,
+    get_bill,
+    issue,
+    open_coop,
+    pay,
+    sell,
+)
+from tests.modules.books.bookkeeping import set_time
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.message_recovery import back_up, restore
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment
@@ -75,6 +89,21 @@ def test_commission_is_invoiced_emailed_paid_booked_and_credited(env: OrderEnvir
         b"20.00,3.80"
         in anna.database.read(lambda tx: export_books(tx, anna, ExportBooks(MONTH, format="purchases"))).content
     )
+
+
+def test_archive_omits_another_issuers_invoice_with_the_same_number(env: OrderEnvironment) -> None:
+    sell(env)
+    first = issue(env, "bert", tax="19", **PARTY)
+    set_time(env, "2027-02-10 10:00Z")
+    env.post.execute("cara", rpc(SetInvoiceSettings), **INVOICE_SETTINGS | CONTACT)
+    sell(env, referrer="cara", buyer="bert")
+    bills = env.post.execute("cara", rpc(ListBills), period="2027-02")["bills"]
+    (reference,) = (bill["reference"] for bill in bills if bill["reference"].startswith("202702C"))
+    assert env.post.execute("cara", rpc(IssueBill), reference=reference, tax="19", **PARTY)["numbers"] == [first]
+    anna = env.net["anna"].context
+    for month in (MONTH, "2027-02"):
+        file = anna.database.read(partial(export_books, context=anna, request=ExportBooks(month, format="zip")))
+        assert sum(name.endswith(f"{first}.pdf") for name in ZipFile(BytesIO(file.content)).namelist()) == 1
 
 
 def test_fee_is_invoiced_once_in_the_name_of_the_coop(env: OrderEnvironment) -> None:
