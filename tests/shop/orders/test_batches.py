@@ -285,6 +285,16 @@ def test_driver_collects_only_for_the_goods_on_the_list(shop: OrderEnvironment) 
     assert run(shop, GetDeliveryList)["to_collect"][0]["minor"] == 250
 
 
+def test_paid_on_delivery_leaves_out_orders_on_invoice(shop: OrderEnvironment) -> None:
+    run(shop, AddPaymentMethod, method={"kind": "invoice"})
+    limit = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
+    cash = shop.buy(("flour", 1), price_limit=limit, payment_method="pickup")
+    on_invoice = shop.buy(("flour", 1), price_limit=limit, payment_method="invoice")
+    assert update(shop, "deliver-paid", orders=[cash, on_invoice]) == [cash]
+    assert update(shop, "deliver", orders=[on_invoice]) == [on_invoice]
+    assert shop.view_order("anna", on_invoice)["balance_due"]["minor"] == 250
+
+
 def test_shortage_names_packed_orders_and_unpacking_is_no_return(shop: OrderEnvironment, orders: list[str]) -> None:
     shop.send_event("anna", orders[2], "shipment", status="ready")
     number = shop.view_order("anna", orders[2])["number"]

@@ -205,6 +205,9 @@ def _fulfill(sale: BulkSale, status: ShipmentStatus) -> None:
 
 def _deliver_paid(sale: BulkSale) -> None:
     _require_final_total(sale.order)
+    joint = find_joint_payment(sale.tx, sale.context, sale.order) if sale.order.is_collected else None
+    if payment_status.is_settled_separately(joint or sale.order):
+        raise InvalidInputError("It is not paid on delivery. Mark it as handed over instead.")
     _confirm_payment(replace(sale, paid_by=sale.paid_by or "cash"))
     _deliver(replace(sale, order=operations.load_order(sale.tx, sale.thread_id)))
 
