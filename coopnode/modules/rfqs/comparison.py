@@ -16,6 +16,7 @@ from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
 
+_SMALLEST_QUANTITY = Fraction(1, 1_000)
 _MICRO = 1_000_000
 
 
@@ -74,7 +75,7 @@ def compute_needed_quantity(item: RequestedItem, line: QuoteLine) -> NeededQuant
     unit, wanted_micro = wanted
     for size in (get_listing_amount(line), parse_title_amount(line["title"].casefold())):
         if size is not None and size[0] is unit and size[1]:
-            return NeededQuantity(round(Fraction(wanted_micro, size[1]), 3))
+            return NeededQuantity(max(round(Fraction(wanted_micro, size[1]), 3), _SMALLEST_QUANTITY))
     if unit is BaseUnit.PIECE:
         pieces = count_pieces(line, get_required_amount(parsed))
         has_unread_number = pieces == 1 and any(map(str.isdigit, line["title"]))

@@ -24,7 +24,9 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import offer_forms, offers, quotes
 from coopnode.shop.orders.addresses import read_shipping_address
 
-_TRAILING_SKU = re.compile(r"\[([^\[\]]+)\]$")
+_TRAILING_SKU = re.compile(r"\[((?:[^\[\]]|\[[^\[\]]*\])+)\]$")
+"""A SKU in brackets, which may contain pairs of brackets itself."""
+_ZERO = re.compile(r"0+([.,]0*)?")
 
 
 def list_sellers(catalog: CatalogReader) -> list[tuple[str, str]]:
@@ -107,7 +109,7 @@ def parse_answer(form: Mapping[str, str]) -> QuoteRfq:
     for row in range(MAX_ITEMS):
         cells = (form.get(f"lines.{row}.{name}", "").strip() for name in ("item", "price", "quantity", "tax"))
         line = QuotedItemInput(row + 1, *cells)
-        if (line.sku or line.unit_price) and line.quantity != "0":
+        if (line.sku or line.unit_price) and not _ZERO.fullmatch(line.quantity):
             lines.append(line)
     names = ("currency", "text", "delivery_date", "expires", "payment", "payment_days")
     return QuoteRfq(

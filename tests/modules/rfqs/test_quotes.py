@@ -101,6 +101,19 @@ def test_form_suggests_products_prices_and_shipping(env: CompanyEnvironment) -> 
     assert (answer.shipping_fee, form["lines.2.item"]) == ("20.00", "salt")
 
 
+@pytest.mark.parametrize("item", ["10 g rye", "1 x Anything [R[25]]"])
+def test_form_suggests_one_pack_for_a_small_amount_or_a_named_sku(env: CompanyEnvironment, item: str) -> None:
+    run(env.shop, AddListing, sku="R[25]", listing=FLOUR | {"title": "Rye 25 kg"}, quantity_milli=50_000)
+    order = ask(env, item)
+    context = env.shop.net["anna"].context
+    form = context.database.read(
+        lambda tx: forms.build_answer_form(tx, context, operations.find_received(tx, order)[1])
+    )
+    form["order"] = order
+    assert [(line.sku, line.quantity) for line in forms.parse_answer(form).lines] == [("R[25]", "1")]
+    assert forms.parse_answer(form | {"lines.0.quantity": "0,00"}).lines == []
+
+
 def test_email_lists_the_items_as_they_were_written(env: CompanyEnvironment) -> None:
     items = ["40 kg rye flour", "10 Rye bread", "Oven setup"]
     assert render_seller_email(env.shop, ask(env, *items)).splitlines()[-3:] == items
