@@ -11,12 +11,13 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import UTC, datetime, tzinfo
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, use_zone
 from coopnode.common.safe_text import sanitize_text
 
 if TYPE_CHECKING:
@@ -196,16 +197,17 @@ def format_age(seconds: int | None) -> str:
     return f"{seconds} s"
 
 
+def _find_shop_zone() -> tzinfo | None:
+    return getattr(getattr(click.get_current_context(silent=True), "obj", None), "zone", None)
+
+
 def format_time(time_ms: int, *, with_zone: bool = False) -> str:
     """Format a timestamp in the shop's time zone, or else in local time.
 
     Tolerates out-of-range values from other nodes.
     """
-    from datetime import UTC, datetime
-
-    zone = getattr(getattr(click.get_current_context(silent=True), "obj", None), "zone", None)
     try:
-        moment = datetime.fromtimestamp(time_ms / 1000, UTC).astimezone(zone)
+        moment = datetime.fromtimestamp(time_ms / 1000, UTC).astimezone(_find_shop_zone())
         return moment.strftime("%Y-%m-%d %H:%M:%S %Z" if with_zone else "%Y-%m-%d %H:%M:%S")
     except (OverflowError, ValueError, OSError):
         return "out of range"
@@ -231,14 +233,19 @@ def print_published(result: PublishResult, message: str) -> None:
 def print_findings(findings: Iterable[ConnectivityFinding | LivenessFinding | BackupFinding]) -> None:
     """Print each finding with its advice. Errors are red."""
     for finding in findings:
-        line = sanitize_text(f"{finding.text} {finding.advice or ''}".rstrip())
-        click.secho(line, fg="red" if finding.severity == "error" else None)
+        _print_finding(finding.severity, finding.text, finding.advice)
 
 
 def print_liveness(findings: Iterable[LivenessFinding]) -> None:
     """Print why decisions wait, without the details that `coopnode coop tellers` adds. Errors are red."""
     for finding in findings:
-        click.secho(sanitize_text(str(finding.text)), fg="red" if finding.severity == "error" else None)
+        _print_finding(finding.severity, finding.text)
+
+
+def _print_finding(severity: str, *sentences: Message | None) -> None:
+    with use_zone(_find_shop_zone() or UTC):
+        line = " ".join(str(sentence) for sentence in sentences if sentence)
+    click.secho(sanitize_text(line), fg="red" if severity == "error" else None)
 
 
 def print_publication_status(status: PublicationStatus) -> None:

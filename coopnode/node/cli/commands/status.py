@@ -24,8 +24,11 @@ MEMBERSHIP_LABELS = {
     "suspended": "suspended",
 }
 REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
-ORDINARY_REJECTIONS = frozenset({"address", "decryption_failed", "same_node", "timed_out"})
-"""Reasons that occur on any healthy network or after a restore. They appear only in the JSON output and the metrics."""
+ORDINARY_REJECTIONS = frozenset({"address", "bad_signature", "decryption_failed", "same_node", "timed_out"})
+"""Reasons that occur on any healthy network or after a restore. They appear only in the JSON output and the metrics.
+
+A signature fails when an item arrives before its author's new key. A proved forgery is shown as a ban.
+"""
 
 
 @define_command("status", "coopnode status", "coopnode status --json", "coopnode status --watch")

@@ -318,6 +318,7 @@ def _write_calendar(state: CliContext, path: str) -> None:
         click.echo(result.calendar.encode(), nl=False)
         return
     Path(path).write_bytes(result.calendar.encode())
+    output.exit_if_json({"path": path, "event_count": result.event_count})
     output.print_note(
         f"Wrote the dates of {output.pluralize(result.event_count, 'vote')} to {path}. Open it with your calendar app."
     )
