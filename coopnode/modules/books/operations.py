@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from datetime import UTC, date, datetime
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -27,7 +28,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.settings import load_invoice_settings
-from coopnode.shop.ledger import accounts, clearing, datev, exports
+from coopnode.shop.ledger import accounts, clearing, datev, exports, xero_rates
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import AccountMapping, load_mapping, save_mapping
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end, parse_date_range
@@ -130,14 +131,22 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
         client = datev.DatevClient(request.consultant, request.client, request.chart)
         return schemas.BookFile(f"EXTF_{stem}.csv", datev.write_datev(export, client, now), warnings)
     is_for_importer = request.format in ("quickbooks", "xero")
-    if is_for_importer and any(entry.tax_minor for entry in entries):
-        warnings.append(
-            Message("QuickBooks and Xero get no tax codes, so add these figures to their tax return yourself.")
+    if is_for_importer:
+        warnings += _iter_tax_code_warnings(
+            export, has_rates=request.format == "xero" and books.country == xero_rates.RATED_COUNTRY
         )
     # Spreadsheets need a byte order mark, but an importer may take it for part of the first heading.
     encoding = "utf-8" if is_for_importer else "utf-8-sig"
     content = _CSV_LAYOUTS[request.format](export).encode(encoding)
     return schemas.BookFile(f"{request.format}_{stem}.csv", content, warnings)
+
+
+def _iter_tax_code_warnings(export: exports.LedgerExport, *, has_rates: bool) -> Iterator[Message]:
+    taxed = [entry for entry in export.entries if entry.tax_minor]
+    if taxed and has_rates:
+        yield Message("Xero's journals must be tax inclusive. Compare its VAT return with the report before you file.")
+    if any(not (has_rates and xero_rates.is_in_return(entry)) for entry in taxed):
+        yield Message("Some tax has no tax codes in this file, so add it to the other software's tax return yourself.")
 
 
 def issue_missing(

@@ -7,6 +7,7 @@ import io
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date
+from functools import partial
 
 from msgspec import Struct
 
@@ -18,12 +19,11 @@ from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import AccountMapping, look_up
 from coopnode.shop.ledger.periods import DateRange, get_month, get_month_end
 from coopnode.shop.ledger.postings import OFFSET_METHOD, post
+from coopnode.shop.ledger.xero_rates import RatedPosting, post_with_rates
 
 _HLEDGER_TYPES = {"assets": "A", "liabilities": "L", "equity": "E", "revenue": "R", "income": "R", "expenses": "X"}
 _MAX_QUICKBOOKS_ROWS = 1_000
 _MAX_XERO_ROWS = 300
-_XERO_UNTAXED = {"AU": "BAS Excluded", "GB": "No VAT", "NZ": "No GST"}
-"""What Xero's regional editions call the rate that adds no tax. The tax has postings of its own."""
 
 
 class LedgerExport(Struct, frozen=True):
@@ -130,7 +130,7 @@ def write_quickbooks(export: LedgerExport) -> str:
     currency = export.require_currency()
     date_format = "%m/%d/%Y" if export.country == "US" else "%d/%m/%Y"
     rows: list[Sequence[object]] = [("Journal No.", "Journal Date", "Account Name", "Description", "Debits", "Credits")]
-    for day, code, amount_minor in _iter_monthly_totals(export, _MAX_QUICKBOOKS_ROWS):
+    for day, (code, _, amount_minor) in _sum_by_month(export, _post_without_rates, _MAX_QUICKBOOKS_ROWS):
         amount = format_amount(abs(amount_minor), currency)
         sides = (amount, "") if amount_minor > 0 else ("", amount)
         names = export.get_name(code), accounts.get_name(code)
@@ -141,14 +141,13 @@ def write_quickbooks(export: LedgerExport) -> str:
 def write_xero(export: LedgerExport) -> str:
     """Return a manual journal for each month, in Xero's import template. Raises InvalidInputError."""
     currency = export.require_currency()
-    totals = list(_iter_monthly_totals(export, _MAX_XERO_ROWS))
-    numbers = require_numbers((code for _, code, _ in totals), lambda code: look_up(export.mapping.numbers, code))
-    rate = _XERO_UNTAXED.get(export.country, "Tax Exempt")
+    totals = _sum_by_month(export, partial(post_with_rates, country=export.country), _MAX_XERO_ROWS)
+    numbers = require_numbers((total.code for _, total in totals), lambda code: look_up(export.mapping.numbers, code))
     tracking = ["TrackingName1", "TrackingOption1", "TrackingName2", "TrackingOption2"]
     rows: list[Sequence[object]] = [
         ("*Narration", "*Date", "Description", "*AccountCode", "*TaxRate", "*Amount", *tracking)
     ]
-    for day, code, amount_minor in totals:
+    for day, (code, rate, amount_minor) in totals:
         cells = export.get_name(code), numbers[code], rate, format_amount(amount_minor, currency)
         # A month's name is unambiguous in every edition.
         rows.append((f"coopnode {day} {currency}", f"{day:%d %b %Y}", *cells, *("" for _ in tracking)))
@@ -176,15 +175,22 @@ def _sum_opening_balances(entries: Iterable[LedgerEntry]) -> dict[tuple[str, str
     return {key: minor for key, minor in sorted(balances.items()) if minor}
 
 
-def _iter_monthly_totals(export: LedgerExport, max_rows: int) -> Iterator[tuple[date, str, int]]:
-    """Yield (last day, code, amount). The importers take too few rows for a month's single postings."""
-    totals = Counter[tuple[date, str]]()
+def _post_without_rates(entry: LedgerEntry) -> Iterator[RatedPosting]:
+    return (RatedPosting(posting.code, "", posting.amount_minor) for posting in post(entry))
+
+
+def _sum_by_month(
+    export: LedgerExport, post_entry: Callable[[LedgerEntry], Iterable[RatedPosting]], max_rows: int
+) -> list[tuple[date, RatedPosting]]:
+    """Return the totals with their month's last day. The importers take too few rows for the single postings."""
+    totals = Counter[tuple[date, str, str]]()
     for entry in export.entries:
-        for posting in post(entry):
-            totals[min(get_month_end(get_month(entry.day)), export.period.last), posting.code] += posting.amount_minor
+        last_day = min(get_month_end(get_month(entry.day)), export.period.last)
+        for posting in post_entry(entry):
+            totals[last_day, posting.code, posting.rate] += posting.amount_minor
     if len(totals) >= max_rows:
         raise InvalidInputError("This software imports at most {count} rows. Choose a shorter period.", count=max_rows)
-    return ((*key, amount_minor) for key, amount_minor in sorted(totals.items()) if amount_minor)
+    return [(day, RatedPosting(code, rate, minor)) for (day, code, rate), minor in sorted(totals.items()) if minor]
 
 
 def _sanitize(text: str) -> str:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import csv
+from collections import Counter
 from dataclasses import replace
+from decimal import Decimal
 
 import pytest
 
@@ -10,7 +13,7 @@ from coopnode.common.authors import use_permissions
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.permissions import ROLE_PERMISSIONS, Role
-from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport, MapAccount
 from coopnode.modules.trade_accounts.rpc_schemas import AddTaxExemption, RemoveTaxExemption, SetCustomerTerms
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
@@ -171,6 +174,39 @@ def test_british_invoice_has_net_prices_and_its_export_a_warning(env: OrderEnvir
     assert "12.00" not in str(invoice(env, "GB BA11AA", "wine").items)
     file = run(env, ExportBooks, period=get_day(env, 0)[:4], format="quickbooks")
     assert "no tax codes" in str(file["warnings"])
+
+
+def test_xero_derives_the_booked_vat_and_turnover_from_its_rates(env: OrderEnvironment) -> None:
+    move_shop(env, "GB", "BA1 1AA", vat_id="GB980780684")
+    products: dict[str, dict[str, object]] = {
+        "gum": {"tax_bp": 2_000},
+        "coal": {"tax_bp": 500},
+        "loaf": {"tax_bp": 0},
+        "stamp": {"tax_category": "E", "exemption_reason": "Postal services"},
+    }
+    for sku, tax in products.items():
+        run(
+            env,
+            AddListing,
+            sku=sku,
+            listing={"title": sku, "price_minor": 99, "currency": "USD", "tax_included": True} | tax,
+        )
+        for _ in range(10):
+            run(env, CreateOrder, items=[{"sku": sku, "quantity": 1}], is_paid=True, is_handed_over=True)
+    for account in ("revenue", "assets:money"):  # The tax needs no account.
+        run(env, MapAccount, account=account, number="200")
+    file = run(env, ExportBooks, period=get_day(env, 0)[:4], format="xero")
+    amounts = Counter[str]()
+    for row in csv.DictReader(file["content"].decode().splitlines()):
+        amounts[row["*TaxRate"]] -= int(Decimal(row["*Amount"]) * 100)
+    assert amounts.total() == 0
+    # The VAT fractions of HMRC's Notice 700. Each receipt has 0.17 or 0.05 of VAT.
+    assert (amounts["20% (VAT on Income)"] / 6, amounts["5% (VAT on Income)"] / 21) == (170, 50)
+    assert amounts["Exempt Income"] == 990
+    turnover = -amounts["No VAT"] - 220
+    assert turnover == sum(row[3] for row in report(env, "tax", get_day(env, 0)[:4]))
+    assert "tax inclusive" in str(file["warnings"])
+    assert "no tax codes" not in str(file["warnings"])
 
 
 @pytest.mark.parametrize("has_credit_note", [False, True])
