@@ -84,7 +84,7 @@ _HEADING_WORDS = {
     "mpn": "mpn herstellernummer herstellerartikelnummer manufacturernumber",
     "unit": "unit uom einheit me mengeneinheit unite unidad unita eenheid jednostka unidade",
     "pack": "pack packung inhalt gebinde content contenance contenido contenuto inhoud zawartosc",
-    "tax_percent": "tax gst vat mwst ust steuer steuersatz tva iva btw moms",
+    "tax_percent": "tax gst hst pst qst rst tps tvq vat mwst ust steuer steuersatz tva iva btw moms",
     "weight_g": "gewichtg weightg grammes",
     "tags": "tags keywords schlagworter motscles etiquetas",
     "image_urls": "image images picture pictures bild bilder foto photo photos imagen immagine afbeelding zdjecie",

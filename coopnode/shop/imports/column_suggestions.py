@@ -19,9 +19,10 @@ from coopnode.node.inventory.fields import normalize_barcode, parse_bool, parse_
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.shop.imports import column_mapping, column_names
 from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.grid.recipes import FillDown, JoinColumns, Recipe, Step, has_heading
+from coopnode.shop.imports.grid.recipes import AddColumns, FillDown, JoinColumns, Recipe, Step, has_heading
 from coopnode.shop.imports.grid.targets import Proposal
 from coopnode.shop.imports.table_sources import TableSource
+from coopnode.shop.ledger import jurisdictions
 
 _SAMPLE_ROWS = 200
 _SAMPLE_CHARS = 200
@@ -150,6 +151,7 @@ def propose_recipe(table: TableSource) -> Proposal:
         if is_clear and (is_native or column.is_mostly(_VALUE_TESTS.get(field, bool))):
             column.field = field
     _assign_price_sets(columns)
+    additions = _assign_stacked_taxes(dict(zip(table.columns, columns, strict=True)))
     _assign(columns, "available", [column for column in columns if column.is_mostly(_AVAILABILITY.fullmatch)])
     for field in _VALUE_TESTS:
         _assign(columns, field, [column for column in columns if column.likely_field == field])
@@ -165,7 +167,7 @@ def propose_recipe(table: TableSource) -> Proposal:
         elif not is_native and (field := _find_rival_field(column)):
             doubts[column.heading.casefold()] = field
     fields = {name: column.field for name, column in zip(table.columns, columns, strict=True)}
-    steps = () if is_native else _continue_titles(dict(zip(table.columns, columns, strict=True)))
+    steps = additions + (() if is_native else _continue_titles(dict(zip(table.columns, columns, strict=True))))
     return Proposal(Recipe(fields, steps=steps, uses_format=is_native and fields == own), doubts)
 
 
@@ -183,7 +185,7 @@ def propose_unattended(table: TableSource, ignored: Collection[str] = ()) -> Rec
     chosen = set(fields.values())
     if is_native:
         has_rivals = not chosen >= set(own.values()) - {"", "quantity"} or list(own.values()).count("quantity") > 1
-        return None if has_rivals or (is_clear and fields == own) else Recipe(fields)
+        return None if has_rivals or (is_clear and fields == own) else Recipe(fields, steps=proposal.recipe.steps)
     is_stock_list = "quantity" in chosen and "price" not in proposal.doubts.values()
     if chosen & {"title", "sku"} and (chosen.intersection(column_mapping.PRICE_FIELDS) or is_stock_list):
         return Recipe(fields, steps=proposal.recipe.steps)
@@ -245,6 +247,21 @@ def _assign_price_sets(columns: list[_Column]) -> None:
     elif len(prices) > 1:
         reduced = [column for column in prices if "sale_price" in column.named_fields or "sale price" in column.words]
         _assign(columns, "sale_price", reduced)
+
+
+def _assign_stacked_taxes(columns: Mapping[str, _Column]) -> tuple[Step, ...]:
+    """Return the step that adds a Canadian province's rate to the federal one. Other pairs may be alternatives."""
+    rates = [
+        name
+        for name, column in columns.items()
+        if column.named_fields == {"tax_percent"} and column.is_mostly(lambda cell: _is_number(cell.rstrip(" %")))
+    ]
+    federal = [name for name in rates if jurisdictions.FEDERAL_NAME.search(name.upper())]
+    provincial = [name for name in rates if jurisdictions.PROVINCIAL_NAME.search(name.upper())]
+    if len(federal) != 1 or len(provincial) != 1 or federal == provincial or len(rates) > 2:
+        return ()
+    columns[federal[0]].field = "tax_percent"
+    return (AddColumns(federal[0], provincial[0]),)
 
 
 def _assign_currency(columns: list[_Column]) -> dict[str, str]:
@@ -318,6 +335,8 @@ def _find_term_of_sale(column: _Column, columns: list[_Column]) -> str:
         return ""
     if column.is_mostly(_is_size) and not _find(columns, "unit"):
         return "unit"
+    if "tax_percent" in column.named_fields and column.is_mostly(_is_parsed_by(parse_bool)):  # which taxes apply
+        return "tax_percent"
     if named := [field for field in _TERMS_OF_SALE if field in column.named_fields and column.may_hold(field)]:
         return named[0]
     return "price" if not price and not column.is_internal and column.is_mostly(_is_money) else ""

@@ -12,8 +12,8 @@ _PROVINCIAL_TAXES = {"CA-BC": ("PST", 7), "CA-MB": ("RST", 7), "CA-SK": ("PST", 
 """The name and percentage of each retail sales tax that is charged beside Canada's GST."""
 _HST_PERCENTS = ("13", "14", "15")
 _HST_PROVINCES = ("CA-NB", "CA-NL", "CA-NS", "CA-ON", "CA-PE")
-_FEDERAL_NAME = re.compile(r"\b(GST|TPS)\b")
-_PROVINCIAL_NAME = re.compile(r"\b([PQR]ST|TV[PQ])\b")
+FEDERAL_NAME = re.compile(r"\b(GST|TPS)\b")
+PROVINCIAL_NAME = re.compile(r"\b([PQR]ST|TV[PQ])\b")
 
 
 class BookedTax(Struct, frozen=True):
@@ -41,8 +41,8 @@ def assign_tax(tax: BookedTax) -> tuple[BookedTax, ...]:
     A seller may have entered Canada's GST for a province, alone or in one rate with the province's own tax.
     """
     name = tax.name.upper().replace(".", "")
-    is_federal = _FEDERAL_NAME.search(name)
-    if not tax.place.startswith("CA-") or (_PROVINCIAL_NAME.search(name) and not is_federal):
+    is_federal = FEDERAL_NAME.search(name)
+    if not tax.place.startswith("CA-") or (PROVINCIAL_NAME.search(name) and not is_federal):
         return (tax,)
     if tax.percent == str(_GST_PERCENT) or (is_federal and tax.percent == "0"):
         return (BookedTax("CA", tax.name or "GST", tax.percent, tax.tax_minor),)

@@ -10,6 +10,7 @@ from coopnode.common.errors import ParseError
 from coopnode.shop.imports.column_mapping import FIELD_LABELS, validate_mapping
 from coopnode.shop.imports.column_suggestions import propose_recipe
 from coopnode.shop.imports.formats.native_csv import ALIASES, read_mapped
+from coopnode.shop.imports.grid.corrections import apply_recipe
 from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, ReadContext
 from coopnode.shop.imports.reader import open_table
 from coopnode.shop.imports.table_sources import UnreadableFileError
@@ -47,12 +48,30 @@ def suggest_fields(path: Path) -> str:
         ("Price incl. VAT;Price per kg;VAT rate;Weight", "2.40;4.80;7;0.50", "price -? tax_percent -"),
         ("Regular price;Sale price;Status", "6.00;4.00;active", "price sale_price published"),
         ("VK 1;VK 2;Bestand Laden;Bestand Lager", "7,90;6,90;1;2", "-? -? -? -?"),
+        ("Price;GST;PST", "7.90;Y;N", "price -? -?"),
+        ("Price;VAT DE;VAT AT", "7.90;19;20", "price -? -?"),
         ("Shelf;Variation Name;Sale price", "12;Small;4.00", "- variant_name price"),
     ],
 )
 def test_only_selling_price_and_stock_are_suggested(tmp_path: Path, header: str, cells: str, expected: str) -> None:
     path = write_file(tmp_path, "stock.csv", f"Item code;Item name;{header}\nC1;Olive oil;{cells}\n")
     assert suggest_fields(path) == f"sku title {expected}"
+
+
+@pytest.mark.parametrize(
+    ("header", "cells", "expected_bp"),
+    [
+        ("GST %,PST %", "5,7", 1_200),
+        ("GST,PST", "5%,7%", 1_200),
+        ("RST,GST", "0.07,0.05", 1_200),
+        ("GST,PST", "5,", 500),
+    ],
+)
+def test_provincial_tax_is_added_to_the_federal_one(tmp_path: Path, header: str, cells: str, expected_bp: int) -> None:
+    table = open_table(write_file(tmp_path, "stock.csv", f"Item #,Name,Retail,{header}\nU1,Mallet,10.00,{cells}\n"))
+    recipe = propose_recipe(table).recipe
+    rows = read_mapped(apply_recipe(table, recipe), recipe.fields, ReadContext(currency="CAD"))
+    assert [row.listing["tax_bp"] for row in rows if isinstance(row, ImportedListing)] == [expected_bp]
 
 
 def test_number_sign_names_the_sku(tmp_path: Path) -> None:

@@ -225,10 +225,11 @@ def _merge_cells(step: MergeStep, own: str, other: str, decimal: str | None) -> 
 
 def _add_numbers(cells: _Values, decimal: str | None) -> str:
     """Return the sum. If a cell is no number or has two readings, return "a + b", which readers refuse."""
+    unit = "%" if all(cell.endswith("%") for cell in cells) else ""
     total = Decimal()
     for cell in cells:
         try:
-            number = parse_number(cell.removeprefix("-"), decimal=decimal)
+            number = parse_number(cell.removeprefix("-").removesuffix(unit).strip(), decimal=decimal)
         except ParseError:
             return " + ".join(cells)
         total += -number if cell.startswith("-") else number
@@ -236,7 +237,7 @@ def _add_numbers(cells: _Values, decimal: str | None) -> str:
     if len(fraction) == 3:  # It could be read as thousands.
         fraction += "0"
     separator = decimal or detect_decimal_separator(cells) or "."
-    return f"{whole}{separator}{fraction}" if fraction else whole
+    return f"{whole}{separator}{fraction}{unit}" if fraction else whole + unit
 
 
 def _replace_text(cell: str, step: ReplaceText) -> str:
