@@ -450,9 +450,10 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
 
 
 def _check_can_replace_email(order: OrderState) -> None:
-    """Protect a buyer who has paid: the old address loses its link, and would not hear of a new delivery address."""
-    if (order.payments or order.receipt_minor) and not is_permitted(Permission.PAYMENTS_WRITE):
-        raise InvalidInputError("Only a manager can replace the email address of a paid order.").for_field("email")
+    """Protect a buyer who has paid or knows how to: the new address gets the order's link, and the old one loses it."""
+    is_unpaid_staff_order = is_entered_by_seller(order) and not (order.payments or order.receipt_minor)
+    if not is_unpaid_staff_order and not is_permitted(Permission.PAYMENTS_WRITE):
+        raise InvalidInputError("Only a manager can replace this order's email address.").for_field("email")
 
 
 def honor_price(tx: Transaction, context: NodeContext, request: HonorPrice) -> OrderView:

@@ -200,11 +200,23 @@ def test_email_about_an_accounts_order_goes_to_the_account(env: OrderEnvironment
         run_as(env, Role.CASHIER, CorrectCustomer, order=order, customer={"email": "friend@example.org"})
 
 
-def test_only_a_manager_replaces_the_email_address_of_a_paid_order(env: OrderEnvironment) -> None:
-    order = env.buy(("flour", 1))
-    for email in ("typo@example.org", "clara@example.org"):
-        run_as(env, Role.FULFILLMENT, CorrectCustomer, order=order, customer={"email": email})
-    env.send_event("anna", order, "confirm_payment")
+@pytest.mark.parametrize("is_online", [False, True])
+def test_only_a_manager_replaces_the_email_address_of_an_online_or_paid_order(
+    env: OrderEnvironment, is_online: bool
+) -> None:
+    if is_online:
+        order = env.buy(("flour", 1))
+        run_as(env, Role.MANAGER, CorrectCustomer, order=order, customer={"email": "clara@example.org"})
+    else:
+        order = run_as(
+            env,
+            Role.CASHIER,
+            CreateOrder,
+            items=[{"sku": "flour", "quantity": 1}],
+            customer={"name": "Clara", "email": "typo@example.org"},
+        )["id"]
+        run_as(env, Role.FULFILLMENT, CorrectCustomer, order=order, customer={"email": "clara@example.org"})
+        env.send_event("anna", order, "confirm_payment")
     for change in ({"customer": {"email": "eve@example.org"}}, {"customer": {}, "remove": ["email"]}):
         with pytest.raises(InvalidInputError, match="Only a manager"):
             run_as(env, Role.FULFILLMENT, CorrectCustomer, order=order, **change)
