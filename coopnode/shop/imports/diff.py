@@ -98,7 +98,9 @@ class _Finding(Enum):
     STALE_TIERS = Message("A quantity discount would cost more than the new price.")
     TIERS_REMOVED = Message("Quantity discounts would be removed, because the price has a new basis.")
     STOCK_JUMP = Message("A stock quantity would become unusually large.")
-    SOLD_AGAIN = Message("Stock would rise while orders are open. Subtract their goods, or they are sold twice.")
+    SOLD_AGAIN = Message(
+        "Stock would rise despite open or recent orders. If the file still counts their goods, these are sold twice."
+    )
     FINAL_WEIGHT = Message(
         "New products sold by weight are billed at the weight that you enter, up to a tenth more than was ordered. "
         "You can change that in the product list."
@@ -113,9 +115,9 @@ _ROUTINE_FINDINGS = (_Finding.SOLD_AGAIN, _Finding.FINAL_WEIGHT)
 class ImportDiff:
     """Counts what an import does to each product, and keeps examples of each kind. Add listings before stock."""
 
-    def __init__(self, max_examples: int, waiting_skus: Container[bytes] = ()) -> None:
-        """*waiting_skus* are sold but still in the shop, so a file may count them as stock."""
-        self._waiting_skus = waiting_skus
+    def __init__(self, max_examples: int, sold_skus: Container[bytes] = ()) -> None:
+        """*sold_skus* were sold lately or are still in the shop, so a file may count them as stock."""
+        self._sold_skus = sold_skus
         self._max_examples = max_examples
         self._examples: dict[ListingChangeKind, dict[bytes, ListingChange]] = {
             kind: {} for kind in ("new", "changed", "withdrawn", "missing")
@@ -347,7 +349,7 @@ class ImportDiff:
             old_milli and new_milli >= max(old_milli * MAX_STOCK_FACTOR, MIN_STOCK_JUMP_MILLI)
         ):
             finding = _Finding.STOCK_JUMP
-        elif new_milli > old_milli and sku in self._waiting_skus:
+        elif new_milli > old_milli and sku in self._sold_skus:
             finding = _Finding.SOLD_AGAIN
         elif was_in_stock and not (new_milli or (after is not None and after.available)):
             finding = _Finding.SOLD_OUT

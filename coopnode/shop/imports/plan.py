@@ -56,6 +56,8 @@ STOCK_REFRESH_MS = 24 * 60 * 60 * 1000
 """The age after which an import republishes an unchanged quantity, so that buyers see that it is current."""
 
 # Seeking for similar SKUs gives way to a scan before it has cost as much, and is not tried in a small range.
+_USUAL_FILE_AGE_MS = 24 * 60 * 60 * 1000
+"""A file that was exported and edited by hand lacks the sales of about this time."""
 _ROWS_PER_SEEK = 1_000
 _MIN_SEEKS = 50
 
@@ -120,7 +122,8 @@ class ImportPlanner:
         self._get_zone = cache(self._find_zone)
         # If the local catalog may be outdated, write every record so that all are applied to the newer version.
         self._is_current = context.publisher.phase is PublisherPhase.READY
-        self._diff = ImportDiff(MAX_EXAMPLES, {sku.encode() for sku in tx.table(OrderTable).list_waiting_skus()})
+        sold_skus = tx.table(OrderTable).list_sold_skus(self._now_ms - _USUAL_FILE_AGE_MS)
+        self._diff = ImportDiff(MAX_EXAMPLES, {sku.encode() for sku in sold_skus})
         self._product_count = tx.inventory.count(InventoryFilter(is_published=True))
         record_count = max(self._product_count, *map(context.import_draft.count, (LISTING, STOCK)), 1)
         self._parts_per_batch = max(1, PART_COUNT * BATCH_RECORDS // record_count)

@@ -463,6 +463,8 @@ def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) ->
         assert shop.import_text("sku,quantity\nflour,50\n").is_routine
         assert not shop.import_text("sku,price,quantity\nflour,999,50\n").is_routine
         run(env, SubmitOrderAction, order=order["id"], action="shipment", data={"shipment": 1, "status": status})
+    assert "sold twice" in str(shop.import_text("sku,quantity\nflour,50\n").questions[0]), "this morning's export"
+    env.net.clock.tick(25 * 60)
     assert shop.import_text("sku,quantity\nflour,50\n").is_imported
 
 

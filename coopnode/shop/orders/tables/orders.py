@@ -517,14 +517,16 @@ class OrderTable(FeatureTable):
         )
         return list(dict.fromkeys(self._list(bytes, sql, (seq,))))
 
-    def list_waiting_skus(self) -> list[str]:
-        """Return the products of the accepted sales that have not been sent or picked up in full."""
+    def list_sold_skus(self, since_ms: int) -> list[str]:
+        """Return the products of the accepted sales that have changed since a time, or are still in the shop."""
         sql = (
             "SELECT DISTINCT r.sku FROM orders o JOIN stock_reservations r ON r.thread = o.thread"
             " WHERE o.side = 'seller' AND o.status IN ('accepted', 'shipped')"
             " AND (o.status = 'accepted' OR o.display_status IN ('ready', 'packed'))"
+            " UNION SELECT r.sku FROM orders o JOIN stock_reservations r ON r.thread = o.thread"
+            " WHERE o.side = 'seller' AND o.updated_at_ms >= ? AND r.expires_at_ms = 0"
         )
-        return self._list(str, sql, ())
+        return self._list(str, sql, (since_ms,))
 
     def get_sold_milli(self, sku: str, since_ms: int) -> int:
         """Return the quantity of a product in accepted orders that have changed since a time.
