@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common import money
-from coopnode.common.errors import parsing_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.modules.pickup_routes.operations import derive_route_key
 from coopnode.shop.shipping.admin import parse_terms
@@ -57,10 +56,11 @@ def _to_form_values(route: schemas.PickupRouteTermsView) -> Form:
         **days,
         "countries": " ".join(route.countries),
         "saved_name": route.name,
+        "tax": "" if route.tax_bp is None else money.format_tax_rate(route.tax_bp),
     }
 
 
 def _parse_form(form: Form) -> schemas.SetPickupRoute:
-    with parsing_input("tax"):  # a tax rate can have more decimals than other percentages
-        tax_bp = round(money.parse_tax_rate(form["tax"])) if form.get("tax", "").strip() else None
+    # A tax rate can have more decimals than other percentages.
+    tax_bp = money.parse_tax_rate_input(form["tax"], "tax") if form.get("tax", "").strip() else None
     return parse_terms(schemas.SetPickupRoute, form, tax_bp=tax_bp)

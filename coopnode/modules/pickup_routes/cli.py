@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from coopnode.common.money import format_minor, parse_price_input
+from coopnode.common.money import format_minor, parse_price_input, parse_tax_rate_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
@@ -33,7 +33,7 @@ def pickup_route() -> None:
 @click.option("--currency", type=CURRENCY, help="Currency of these fees. Default: the configured currency.")
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
 @click.option("--max-kg", "max_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
-@click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
+@click.option("--tax", help="Tax rate included in the fees, in percent.")
 @replace_option
 def set_pickup_route(
     state: CliContext,
@@ -45,7 +45,7 @@ def set_pickup_route(
     currency: str | None,
     within_km: float | None,
     max_kg: float | None,
-    tax: float | None,
+    tax: str | None,
     replace: bool,
 ) -> None:
     """Create or replace the pickup route NAME.
@@ -61,7 +61,7 @@ def set_pickup_route(
         per_km_minor=parse_price_input(per_km, currency),
         within_m=None if within_km is None else round(within_km * METERS_PER_KM),
         max_weight_g=None if max_kg is None else round(max_kg * GRAMS_PER_KG),
-        tax_bp=None if tax is None else round(tax * 100),
+        tax_bp=None if tax is None else parse_tax_rate_input(tax, "tax"),
     )
     if not replace:
         refuse_dropped_settings(request, state.execute(schemas.ListPickupRoutes()).pickup_routes)

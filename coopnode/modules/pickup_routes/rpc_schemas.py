@@ -23,7 +23,7 @@ class PickupRouteTermsView(Struct):
     per_km_minor: int
     within_m: int | None
     max_weight_g: int | None
-    tax_bp: int | None
+    tax_bp: int | str | None
     countries: tuple[str, ...]
     days: tuple[int, int] | None
 
@@ -54,8 +54,8 @@ class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
     """Maximum distance of the sellers and the buyer from this member."""
     max_weight_g: Annotated[int | None, Input("Maximum load (kg)", "quantity", "max_kg")] = None
     """Maximum load."""
-    tax_bp: Annotated[int | None, Input("Tax included in the fees (%)", "percentage", "tax")] = None
-    """Tax rate included in the fees."""
+    tax_bp: Annotated[int | str | None, Input("Tax included in the fees (%)", "percentage", "tax")] = None
+    """Tax rate included in the fees. A fraction of a basis point is a string: 8.875 % is "887.5"."""
     countries: tuple[str, ...] = ()
     """ISO 3166-1 codes; empty for any country."""
     days: tuple[int, int] | None = None
