@@ -47,7 +47,8 @@ class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
         Literal["relevance", "price", "unit_price", "distance", "freshness"],
         describe_field(
             "Sort order. Sorting by distance requires `near` and excludes sellers without a location. "
-            "Sorting by unit price excludes offers that have none in the `measure`."
+            "Sorting by unit price excludes offers that have none in the `measure`. Prices are compared, also by "
+            "filters, with the tax at a listing's own rate. Of `products`, one seller gets only a share of page 1."
         ),
     ] = "relevance"
 
