@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -31,6 +32,10 @@ def test_lost_member_is_recovered_by_rekey_vote(
         assert "Keep it running" in lost.try_cli("recover", "--member", "Anna", "--lost-sheet").stderr
     else:
         lost.kill()
+    outdated = ShopProcess(tmp_path / "outdated")
+    others[-1].stop()
+    shutil.copytree(others[-1].home, outdated.home, ignore=shutil.ignore_patterns("*.sock"))
+    others[-1].start()
 
     new = ShopProcess.create(tmp_path, "new")
     try:
@@ -60,5 +65,9 @@ def test_lost_member_is_recovered_by_rekey_vote(
             lost.stop()
             new.cli("recover", "--yes", "--from", str(lost.home))
             assert new.rpc("order.show", order=sale["id"], side="seller")["number"] == sale["number"]
+        else:  # Each has a key that the other cannot accept.
+            others[-1].cli("key", "rotate")
+            advice = f"`coopnode restore --from {new.url}`"
+            wait_until(lambda: advice in outdated.try_cli("coop", "join", new.url).stderr, "advice for the old copy")
     finally:
         new.kill()

@@ -148,9 +148,12 @@ async def import_roster(context: NodeContext, address: PeerAddressRow, coop_id: 
 
 async def fetch_blocks(
     context: NodeContext, client: PeerClient, address: PeerAddressRow, host: PeerHost | None
-) -> None:
-    """Import the blocks that we lack from the node at *address*. Raises PeerRequestError or ProtocolError."""
-    await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_coop().coop_id), host)
+) -> bool:
+    """Import the blocks that we lack from the node at *address*, and return False if it refuses our key.
+
+    Raises PeerRequestError or ProtocolError.
+    """
+    return await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_coop().coop_id), host)
 
 
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
@@ -413,28 +416,29 @@ def _prepare_application(
     return application
 
 
-async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHost | None = None) -> None:
+async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHost | None = None) -> bool:
     """Import the missing finalized blocks, or only the public roster if the co-op does not accept our key.
 
-    *host* is the running node, if any. Raises ProtocolError for invalid data.
+    Returns False if the node refuses our key as a member's. *host* is the running node, if any.
+    Raises ProtocolError for invalid data.
     """
     coop = context.require_coop()
     if not coop.state.slot:
         if proof := await peer.get(f"{ROSTER_PATH}?after={coop.preview_slot}", AnyListener.UNVERIFIED):
             context.write(context.import_roster_proof, proof)
         if context.member_id not in context.require_state().members:
-            return
+            return True
     while True:
         slot = context.require_state().slot
         response = await peer.request(f"{BLOCKS_PATH}?after={slot}", AnyListener.UNVERIFIED)
-        if response.status == 403:  # our key still needs the members' vote
-            return
+        if response.status == 403:  # our key still needs the members' vote, or was replaced
+            return False
         data = response.require_ok().body
         check_value_count(data)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(context, blocks, identity_statements, host)
         if not has_more or context.require_state().slot == slot:
-            return
+            return True
 
 
 async def import_blocks(

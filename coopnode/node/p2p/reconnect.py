@@ -68,15 +68,22 @@ async def _check(
     context: NodeContext, client: PeerClient, address: PeerAddressRow, host: PeerHost | None
 ) -> PeerAddressRow | Message:
     """Return the address with the member who answers there, or why it is of no use."""
+    is_key_refused = False
     try:
         try:
             proof = await client.identify(address, AnyListener.EVER_ON_ROSTER)
         except ForeignListenerError:
             # They may have joined, or recovered their key, while we were cut off. Blocks verify themselves.
             with suppress(PeerRequestError, ProtocolError):
-                await join.fetch_blocks(context, client, address, host)
+                is_key_refused = not await join.fetch_blocks(context, client, address, host)
             proof = await client.identify(address, AnyListener.EVER_ON_ROSTER)
     except ForeignListenerError:
+        if is_key_refused:
+            return Message(
+                "The node at {url} refuses this node's key, which may have been replaced. If it is a member's, run "
+                "`coopnode stop` and `coopnode restore --from {url}`. This node's data is kept, and can be added.",
+                url=address.url,
+            )
         return Message("The node at {url} is not a member of this co-op.", url=address.url)
     except PeerRequestError:
         return Message("No node answers at {url}.", url=address.url)
