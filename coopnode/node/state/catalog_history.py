@@ -18,13 +18,14 @@ from coopnode.common.environment import Environment
 from coopnode.node.storage import Transaction, instance_ids
 from coopnode.node.storage.tables.gossip_items import MAX_SEQ
 from coopnode.node.storage.tables.pending_edits import PendingEditRow
-from coopnode.protocol.catalog.head import SignedHead, StreamVersion
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.records import STOCK
 
 MAX_HEADS = 10_000
 PRUNE_INTERVAL = 100
 PARENT_BYTES = 4
 """How much of an instance ID names the head from which that instance went on."""
+_REJECTED_HEAD_PREFIX = "rejected_own_head/"
 _FLOOR_PREFIX = "own_head_floor/"
 """Keys in `meta`, by stream: the version up to which every head counts as known, though it is not in the log."""
 _SALVAGED_PREFIX = "salvaged_records/"
@@ -157,6 +158,20 @@ def forget_stream(tx: Transaction, number: int) -> None:
     """Count every head of a stream as unknown, so that records which the database has lost are merged back."""
     tx.own_heads.delete_stream(number)
     tx.meta.set(f"{_FLOOR_PREFIX}{number}", msgspec.msgpack.encode(StreamVersion(0, 0)))
+
+
+def keep_rejected_head(tx: Transaction, stream: StreamId) -> None:
+    """Remember our stream's head before it is cleared, because the key that signed it has lost to another copy's."""
+    if (state := tx.catalogs.get_stream(stream)) is not None and state.head is not None:
+        tx.meta.set(f"{_REJECTED_HEAD_PREFIX}{stream.number}", state.head)
+
+
+def reinstate_rejected_head(tx: Transaction, stream: StreamId) -> None:
+    """Give a stream without a head the one that covers its records. Only for a copy that is about to be merged."""
+    state = tx.catalogs.get_stream(stream)
+    head = tx.meta.get(f"{_REJECTED_HEAD_PREFIX}{stream.number}")
+    if state is not None and state.head is None and head is not None:
+        tx.catalogs.set_head(state, head)
 
 
 def record_contact(tx: Transaction, instance: bytes) -> None:

@@ -194,6 +194,19 @@ def load_identities(
     return _reduce_identity_logs(_load_identity_logs(tx, member_id), coop)
 
 
+def load_all_keys(tx: Transaction, source: Transaction, coop: LocalCoopView, member_id: bytes) -> MemberIdentity:
+    """Return an identity that accepts every key of a known member, here or in *source*, a copy of this node.
+
+    A copy may have signed with a key that has lost to a rival, such as that of a second restore from one backup file.
+    """
+    log = [
+        statement
+        for database in (tx, source)
+        for statement in _load_identity_logs(database, member_id).get(member_id, ())
+    ]
+    return _reduce_identity_logs({member_id: log}, coop)[member_id].with_any_branch()
+
+
 def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict[bytes, list[IdentityStatement]]:
     return identity.group_by_member(
         identity.decode_identity_statement(item.data)

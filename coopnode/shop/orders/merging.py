@@ -11,8 +11,10 @@ from collections.abc import Sequence
 from coopnode.node.p2p.messaging.send_receive import BranchMessage, MessageBox, MessageThread, load_thread
 from coopnode.node.runtime.backups import hooks
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.local_coop_state import load_all_keys
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.row_copies import copy_message
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
@@ -54,12 +56,14 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     missing = [event.message for event in theirs.history if not _has_message(tx, event.message)]
     if not missing:
         return False
-    for message in missing:
-        _verify(mailbox.context, message)
+    unaccepted = [message for message in missing if not _verify(mailbox, source.tx, message)]
     is_new = not tx.messages.list_thread(thread_id)
     if not _has_forked(tx, thread_id, theirs):
         for message in missing:
             copy_message(tx, source.tx, message.message_id)
+        with mailbox.pause(thread_id):
+            for message in unaccepted:
+                _sign_again_if_undelivered(mailbox, message)
     elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
         return False
     else:
@@ -83,10 +87,30 @@ def _has_message(tx: Transaction, message: DirectMessage) -> bool:
     return replay.is_replayed(tx, message) or tx.messages.get(message.message_id) is not None
 
 
-def _verify(context: NodeContext, message: DirectMessage) -> None:
-    coop = context.require_coop()
-    if (identity := coop.get_identity(message.member_id)) is not None:  # we may not know a newcomer yet
+def _verify(mailbox: MessageBox, source: Transaction, message: DirectMessage) -> bool:
+    """Return whether other members accept a message's signature. Raises ProtocolError if it is forged."""
+    coop = mailbox.context.require_coop()
+    if (identity := coop.get_identity(message.member_id)) is None:
+        return True  # We may not know a newcomer yet.
+    try:
         messages.verify_direct_message(message, coop.origin_id, identity)
+    except ProtocolError:
+        all_keys = load_all_keys(mailbox.tx, source, coop, message.member_id)
+        messages.verify_direct_message(message, coop.origin_id, all_keys)
+        return False
+    return True
+
+
+def _sign_again_if_undelivered(mailbox: MessageBox, message: DirectMessage) -> None:
+    """Sign a copied message with our current key if another member still has to accept it."""
+    own_id = mailbox.context.member_id
+    others = set(map(get_party_member_id, message.recipients)) - {own_id}
+    if message.member_id != own_id or all(_has_reached(mailbox.tx, [message], member_id) for member_id in others):
+        return
+    stored = mailbox.tx.messages.get(message.message_id)
+    assert stored is not None, "it was just copied"
+    mailbox.sign_again(message, stored.private, message.sent_at_ms)
+    replay.mark_replayed(mailbox.tx, message)
 
 
 def _has_forked(tx: Transaction, thread_id: bytes, theirs: OrderState) -> bool:

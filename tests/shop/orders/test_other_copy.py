@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.governance.operator_alerts import get_alerts
@@ -29,17 +30,18 @@ from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.shop.orders import buyer_automation, catalog_versions
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.operations import load_order
-from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import BuyItems, CreateOrder, SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.webhooks import idempotency
 from coopnode.shop.webhooks.tables.webhooks import WebhookEndpointRow, WebhookTable
-from tests.support.backups import get_sheet, write_file, write_old_file
+from tests.support.backups import get_sheet, restore_file, write_file, write_old_file
 from tests.support.members import sign_head
 from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
 from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
+from tests.support.voting import advance_time
 
 pytestmark = [pytest.mark.batch, pytest.mark.on_file]
 
@@ -733,6 +735,47 @@ def shut_out_thief(market: OrderEnvironment) -> None:
     market.net.run_operation("anna", rpc(RotateKey), recovery_key=keystore.format_recovery_key(recovery_seed))
     meet_peers(market)
     meet_peers(market)
+
+
+def restore_offline(market: OrderEnvironment, file: Path, kept: str) -> None:
+    """Restore anna from a file while she reaches nobody. Her disk is kept in *kept*."""
+    env = market.net["anna"].context.env
+    market.net.back_up("anna", kept)
+    shutil.rmtree(market.net.path / "anna")
+    market.net.clock.tick()
+    restore_file(file, get_sheet("anna"), DataDirectory(market.net.path / "anna"), env)
+    start(market, "anna")
+
+
+def test_work_under_the_key_of_a_second_restore_from_one_file_is_added(market: OrderEnvironment) -> None:
+    """Both restores replace the same key, and the members have accepted the first."""
+    net = market.net
+    net.run_operation("bert", rpc(AddListing), sku="oil", listing=FLOUR | {"title": "Oil"}, quantity_milli=9_000)
+    online = buy_flour(market, 1)
+    file = write_file(net["anna"].context, net.path / "anna.backup")
+    restore_offline(market, file, "original")
+    meet_peers(market)
+    advance_time(net, 60)  # A block records the key.
+    restore_offline(market, file, "moved")
+    sale = sell(market, 3)
+    net.run_operation("anna", rpc(SubmitOrderAction), order=online, action="shipment")
+    limit = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
+    seller = net["bert"].member_id.hex()
+    purchase = net.run_operation(
+        "anna", rpc(BuyItems), member=seller, items=[["oil", 2]], customer=CUSTOMER, price_limit=limit
+    )["id"]
+    net.fetch_blocks("anna", "bert")
+    assert net["anna"].context.publisher.halt_reason is HaltReason.KEY_MISMATCH
+    net.back_up("anna", "second")
+    net.restore("anna", "moved")
+    start(market, "anna")
+    meet_peers(market)
+    assert merge(market, "second").orders == sorted([sale, online, purchase])
+    meet_peers(market)
+    assert get_stock(market)["flour"] == 46
+    assert market.view_order("bert", online)["status"] == "shipped"
+    assert market.view_order("bert", purchase)["history"] == market.view_order("anna", purchase)["history"]
+    assert merge(market, "second").orders == []
 
 
 def test_thiefs_sales_are_deducted_but_their_count_is_ignored(market: OrderEnvironment) -> None:

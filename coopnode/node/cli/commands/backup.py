@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -291,7 +292,8 @@ def _print_result(result: RestoreResult, target: DataDirectory, notes: Sequence[
         output.print_line("If a member turns out to hold later orders, the node asks you to add them.")
     if result.previous_path is not None:
         output.print_line(
-            f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
+            f"The previous data was moved to {result.previous_path}. If it has orders that are missing now, add them "
+            f"before you delete it: coopnode recover --from {shlex.quote(str(result.previous_path))}"
         )
     output.print_lines(notes)
     recover_destinations.review(target)

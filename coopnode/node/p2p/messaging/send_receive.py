@@ -517,11 +517,15 @@ class MessageBox:
             is_own = message.member_id == context.member_id
             if is_own and not is_erased and load_message_handler(message.kind).can_redate(message):
                 with self.isolate(message.kind, message.thread_id):
-                    self._redate(message, stored.private, now_ms)
+                    self.sign_again(message, stored.private, now_ms)
 
-    def _redate(self, message: DirectMessage, private: bytes | None, now_ms: int) -> None:
+    def sign_again(self, message: DirectMessage, private: bytes | None, sent_at_ms: int) -> None:
+        """Replace a stored message of ours that nobody has accepted with one that has this date and our current key.
+
+        It gets another ID, but keeps its place in the thread.
+        """
         context = self.context
-        redated = messages.sign_direct_message(
+        replacement = messages.sign_direct_message(
             message.kind,
             message.body,
             author=message.author,
@@ -529,14 +533,14 @@ class MessageBox:
             thread_id=message.thread_id,
             number=message.number,
             read_counts=dict(zip(message.recipients, message.read_counts, strict=True)),
-            sent_at_ms=now_ms,
+            sent_at_ms=sent_at_ms,
             salt=context.env.random_bytes(messages.SALT_BYTES),
             coop_id=context.require_coop().origin_id,
             seed=context.keys.signing_seed,
             private=private,
         )
-        self.tx.messages.replace(message.message_id, redated.message_id, redated.signed.to_bytes(), now_ms)
-        self._enqueue(redated)
+        self.tx.messages.replace(message.message_id, replacement.message_id, replacement.signed.to_bytes(), sent_at_ms)
+        self._enqueue(replacement)
         self.dispatch(message.kind, message.thread_id)
 
     def resend_thread(self, thread_id: bytes, member_id: bytes) -> None:

@@ -25,13 +25,14 @@ from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, MergeOtherCopy, 
 from coopnode.node.state import catalog_history, catalog_merge, destinations, fork_report
 from coopnode.node.state.catalog_merge import BranchDownload
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.local_coop_state import load_all_keys
 from coopnode.node.state.publisher import OWN_STREAMS
 from coopnode.node.state.rpc import mutation
 from coopnode.node.storage import Transaction, instance_ids, open_database
 from coopnode.node.storage.engines import open_read_only
 from coopnode.node.storage.image_store import ImageStore
 from coopnode.node.storage.row_copies import copy_private_part
-from coopnode.protocol.catalog.head import SignedHead, decode_head
+from coopnode.protocol.catalog.head import SignedHead, check_not_future, decode_head, verify_head
 from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.messages import TrieResponse
@@ -72,6 +73,8 @@ def _unpack(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
     else:
         _copy_data_directory(source, target)
     with closing(open_database(target.database)) as database:  # migrates a copy from an earlier release
+        for number in OWN_STREAMS:
+            database.write(catalog_history.reinstate_rejected_head, context.publisher.stream._replace(number=number))
         if request.path and not database.read(_is_same_shop, context):
             raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
     return problems
@@ -170,10 +173,12 @@ def _list_heads(source: Transaction, context: NodeContext) -> list[SignedHead]:
 
 
 def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, head: SignedHead) -> None:
-    """Merge a copy's catalog as if a peer had it. The operator vouches for the copy, so an earlier key counts too."""
+    """Merge a copy's catalog as if a peer had it. The operator vouches for the copy, so any key of ours counts."""
     if catalog_history.is_known(tx, head):
         return
-    context.ingest.verify_head(head)
+    coop = context.require_coop()
+    verify_head(head, coop.coop_id, load_all_keys(tx, source, coop, context.member_id))
+    check_not_future(head, context.env.now_ms())
     differences = _compare_catalog(tx, source, head)
     context.publisher.notice_other_copy(tx, head.version.rev // 1_000)
     context.publisher.merge_branch(tx, head, differences)

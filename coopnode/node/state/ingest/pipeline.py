@@ -17,7 +17,7 @@ from enum import Enum
 
 from msgspec import Struct
 
-from coopnode.node.state import local_coop_state
+from coopnode.node.state import catalog_history, local_coop_state
 from coopnode.node.state.ingest import statement_rules
 from coopnode.node.state.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.node.state.ingest.stats import IngestStats
@@ -26,7 +26,7 @@ from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.gossip_items import StoredItem
 from coopnode.protocol.catalog import head as catalog_head
-from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -240,7 +240,12 @@ class IngestPipeline:
                     ):  # remove a proposal's dependent statements with it
                         tx.gossip_items.delete(removed.item_id)
                     if kind is ItemKind.HEAD:
-                        tx.catalogs.clear_head(self._head_functions.decode_head(item.data).stream)
+                        self._clear_head(tx, self._head_functions.decode_head(item.data).stream)
+
+    def _clear_head(self, tx: Transaction, stream: StreamId) -> None:
+        if stream.member_id == self._member_id:
+            catalog_history.keep_rejected_head(tx, stream)
+        tx.catalogs.clear_head(stream)
 
     def store_identity(self, tx: Transaction, member_id: bytes, statement: IdentityStatement) -> None:
         """Store a signed key change that was already verified as part of the genesis or a block."""
