@@ -97,7 +97,7 @@ def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind:
     if not all(part.holiday for part in ordered):
         moment = format_moment(view.order_at_ms, view.time_zone)
         yield _("Your standing order will be placed on {moment}.", moment=moment)
-    if standing.get_latest_due_date(context.env.now_ms()) != standing.next_date:
+    if standing.get_date_to_order(context.env.now_ms()) != standing.next_date:
         yield _("This site was offline and missed earlier dates, which will not be ordered.")
     for part in view.parts:
         if part.is_already_ordered:

@@ -129,10 +129,10 @@ class StandingOrder(Struct, kw_only=True):
         """Return the current local date."""
         return datetime.fromtimestamp(now_ms // 1_000, find_zone(self.time_zone) or UTC).date()
 
-    def get_latest_due_date(self, now_ms: int) -> date:
-        """Return `next_date`, or the last of the dates after it that have also become due."""
+    def get_date_to_order(self, now_ms: int) -> date:
+        """Return `next_date`, or the later date that is nearest to now, so that two orders never follow closely."""
         day = self.next_date
-        while self.get_order_time_ms(day + self.interval) <= now_ms:
+        while self.get_order_time_ms(day + self.interval) - now_ms < now_ms - self.get_order_time_ms(day):
             day += self.interval
         return day
 

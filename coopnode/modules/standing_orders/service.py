@@ -103,10 +103,11 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
         standing.drop_postponed()
         models.queue_notice(tx, context, standing, NoticeKind.RESTORED)
     _order_postponed(tx, context, standing)
-    if standing.order_at_ms > max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS):  # the clock was ahead
+    latest = standing.get_date_to_order(now_ms)
+    latest_ms = standing.get_order_time_ms(latest)
+    if standing.order_at_ms > max(latest_ms, now_ms + models.MIN_NOTICE_MS):  # the clock was ahead
         standing.order_at_ms = 0
-    latest = standing.get_latest_due_date(now_ms)
-    if standing.order_at_ms < standing.get_order_time_ms(latest):  # the notice was about an earlier date
+    if standing.order_at_ms < latest_ms:  # the notice was about an earlier date
         standing.order_at_ms = 0
     is_due = 0 < standing.order_at_ms <= now_ms
     while standing.next_date <= latest:
@@ -137,7 +138,8 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
         else:
             break
     if not standing.order_at_ms and now_ms >= standing.scheduled_ms - models.NOTICE_LEAD_MS:
-        standing.order_at_ms = max(standing.scheduled_ms, _get_end_of_notice_ms(tx, context, standing))
+        order_ms = standing.get_order_time_ms(standing.get_date_to_order(now_ms))
+        standing.order_at_ms = max(order_ms, _get_end_of_notice_ms(tx, context, standing))
         models.queue_notice(tx, context, standing, NoticeKind.UPCOMING)
     models.save_standing_order(tx, context, standing)
 
@@ -145,7 +147,7 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
 def _get_end_of_notice_ms(tx: Transaction, context: NodeContext, standing: StandingOrder) -> int:
     """Return until when an order waits after a notice sent now: at most halfway to a seller's cut-off."""
     now_ms = context.env.now_ms()
-    day = standing.get_latest_due_date(now_ms)
+    day = standing.get_date_to_order(now_ms)
     wait_ms = models.MIN_NOTICE_MS
     for draft in standing.drafts:
         schedule = views.find_schedule(tx, context, draft)

@@ -21,7 +21,7 @@ def list_subscribers(tx: Transaction, context: NodeContext, _: ListSubscribers) 
     """Return this shop's part of each active standing order, those that need attention first."""
     subscribers = []
     for standing, draft in _iter_own_parts(tx, context):
-        day = standing.get_latest_due_date(context.env.now_ms())
+        day = standing.get_date_to_order(context.env.now_ms())
         subscribers.append(
             SubscriberView(
                 name=standing.customer.name,

@@ -34,7 +34,7 @@ _OPEN_STATUSES = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
     """Return a standing order with what its next order would cost."""
-    day = standing.get_latest_due_date(context.env.now_ms())
+    day = standing.get_date_to_order(context.env.now_ms())
     company = tx.table(CompanyTable).get(standing.owner.account_id)
     parts = [build_part(tx, context, standing, draft, day) for draft in standing.drafts]
     user = tx.table(BuyerUserTable).get(standing.owner.user_id) if company else None

@@ -285,6 +285,17 @@ def test_node_that_was_off_gives_notice_and_orders_only_the_latest_date(site: Si
     assert site.view().history == [("2027-04-05", "ordered"), ("2027-03-29", "missed")]
 
 
+def test_node_that_returns_shortly_before_the_next_date_orders_only_once(site: Site) -> None:
+    site.start_as_consumer()
+    ((_, _, text),) = site.run_at("2027-04-03 10:00Z")
+    assert "missed earlier dates" in text
+    assert "5 Apr 2027, 06:00" in text
+    assert site.run_at("2027-04-04 10:00Z") == []
+    assert site.list_sales() == [FIRST]
+    site.run_at("2027-04-05 04:00Z")
+    assert site.view().history == [("2027-04-05", "ordered"), ("2027-03-29", "missed")]
+
+
 def test_late_notice_does_not_make_an_order_miss_the_cutoff(site: Site) -> None:
     site.start_as_consumer()
     ((_, _, text),) = site.run_at("2027-03-29 08:00Z")
