@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, use_locale
 from coopnode.common.money import format_money
 from coopnode.modules.companies import company_keys, notifications, registration, spend, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
@@ -412,10 +412,12 @@ def _request_approval(tx: Transaction, context: NodeContext, access: CompanyAcce
             "{limit} of your requests await approval. Withdraw one first.", limit=MAX_PENDING_PER_USER
         )
     tx.table(CompanyTable).save_purchase(purchase)
-    total = " + ".join(format_money(minor, currency) for currency, minor in load_request(purchase).totals.items())
+    totals = load_request(purchase).totals
     subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
-    text = Message("{email} asks you to approve an order of {total}:", email=purchase.requester, total=total or "?")
     for approver in approvers:
+        with use_locale(approver.language):
+            total = " + ".join(format_money(minor, currency) for currency, minor in totals.items())
+        text = Message("{email} asks you to approve an order of {total}:", email=purchase.requester, total=total or "?")
         notifications.queue_email(tx, context, approver, subject, text, f"{ORDERS_PATH}/{purchase.number}")
 
 
