@@ -39,6 +39,7 @@ from coopnode.shop.orders.amendments.weights import is_ready_notice
 from coopnode.shop.orders.automatic_texts import AUTOMATIC_MESSAGES
 from coopnode.shop.orders.descriptions import (
     COLLECTOR_REFUND_EVENT,
+    DELAYED_CANCELLATION,
     GOODS_STAY_ORDERED,
     JOINT_REFUND_EVENT,
     NEEDS_APPROVER,
@@ -363,6 +364,8 @@ def _describe_acceptance(order: OrderView) -> str:
     if order.status in _FAILED_STATUSES:
         if order.is_combined_delivery:
             return GOODS_STAY_ORDERED.translate()
+        if order.is_cancellation_delayed:
+            return DELAYED_CANCELLATION.translate()
         return _("Nothing will be shipped and there is nothing to pay.")
     if order.display_status == "awaiting_stops":
         return _("This order will be placed automatically once all other sellers have confirmed.")

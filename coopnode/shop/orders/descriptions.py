@@ -48,6 +48,9 @@ NEEDS_APPROVER = Message("A colleague who is an approver must accept this change
 """For a company's user who may not accept a quote or an amendment."""
 _ = i18n._
 ngettext = i18n.ngettext
+DELAYED_CANCELLATION = Message(
+    "The shop has not received this cancellation yet. Contact them if they may be about to ship."
+)
 GOODS_STAY_ORDERED = Message(
     "For this delivery there is nothing to pay. Any open orders remain: pick them up, or cancel them too."
 )

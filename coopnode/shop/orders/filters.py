@@ -25,7 +25,7 @@ from coopnode.shop.invoices.bank_accounts import SCHEME_FIELDS, AccountNumbers, 
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.addresses import format_address_line, format_locality
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
-from coopnode.shop.orders.descriptions import GOODS_STAY_ORDERED, NEEDS_APPROVER, get_status_label
+from coopnode.shop.orders.descriptions import DELAYED_CANCELLATION, GOODS_STAY_ORDERED, NEEDS_APPROVER, get_status_label
 from coopnode.shop.orders.rpc_schemas import OrderEventView, OrderLineView, OrderView
 from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
@@ -99,6 +99,8 @@ def explain_status(order: CheckoutOrderView, *, can_accept: bool = True) -> str:
         if order.requested_date:
             return _("{name} will confirm later. Until then, your day is not certain.", name=order.member_name)
         return _("{name} will confirm later. Your order reaches them automatically.", name=order.member_name)
+    if order.is_cancellation_delayed:
+        return DELAYED_CANCELLATION.translate()
     if not can_accept and order.display_status == "awaiting_approval" and not order.is_waiting_for_stops:
         return NEEDS_APPROVER.translate()
     if order.pending_amendment is not None and order.pending_amendment.declining_cancels:

@@ -305,6 +305,12 @@ class OrderView(Struct, kw_only=True):
         """The start of the ID. Unlike the number, it exists from the beginning and differs between shops."""
         return self.id[:REFERENCE_LENGTH].upper()
 
+    @property
+    def is_cancellation_delayed(self) -> bool:
+        """Whether an accepted order is canceled here, while the other side cannot be reached and may still ship."""
+        is_waiting = any(message.is_cut_off or message.attempts for message in self.pending_messages)
+        return self.status == "canceled" and bool(self.number) and is_waiting
+
 
 class OrderQuery(Struct, kw_only=True):
     """Which orders a list, a printout, an export or a bulk action is about. All given criteria must match."""

@@ -449,3 +449,23 @@ def test_order_waits_for_an_absent_seller(env: OrderEnvironment, days: int, rete
     (order,) = site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token))
     assert order.status == status
     assert ("answered too late" in explain_status(order)) == (status == "quoted")
+
+
+def test_cancellation_is_not_called_final_while_the_seller_is_off(env: OrderEnvironment) -> None:
+    site = env.net["bert"].context
+    token = next(_TOKENS)
+
+    def explain() -> str:
+        (order,) = site.database.read(
+            lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token)
+        )
+        return explain_status(order)
+
+    cancellation = (order_as_guest(env, 1, token=token), OrderEventKind.CANCEL)
+    env.net.offline.add("anna")
+    env.post.execute("bert", lambda tx, context: checkout.submit_buyer_event(tx, context, token, *cancellation, {}))
+    assert "has not received this cancellation" in explain()
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+    assert "nothing to pay" in explain()
