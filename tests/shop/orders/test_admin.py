@@ -23,6 +23,7 @@ from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails, Erase
 from coopnode.shop.orders.schemas import OrderItemInput
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.shipping.rpc_schemas import SetPickupPlace
 from tests.shop.orders.amending import amend, pick_up, stock_shop
 from tests.support import order_environment
 from tests.support.admin_session import AdminSession, log_in_admin, log_in_as
@@ -312,6 +313,23 @@ async def test_lists_offer_to_accept_waiting_orders(anna: AdminSession, orders: 
         assert "until you accept them: 1" in (await anna.get(f"{ORDERS}/{printout}")).text
     done = await anna.post_form(f"{ORDERS}/bulk/accept", order=orders[0], printout="pick-list", list="sku=flour")
     assert done.headers["Location"].startswith(f"{ORDERS}/pick-list?sku=flour")
+
+
+async def test_order_for_a_pickup_place_needs_no_address_and_is_paid_there_by_card(anna: AdminSession) -> None:
+    await anna.node.perform(rpc(SetPickupPlace), name="Market", address="Town Square")
+    await anna.node.perform(rpc(AddPaymentMethod), method={"kind": "pickup"})
+    form = {"sku0": "flour", "quantity0": "2", "name": "Clara", "payment_method": "pickup"}
+    assert (await anna.post_form(f"{ORDERS}/new", **form, shipping_method="parcel")).status == 400
+    created = await anna.post_form(f"{ORDERS}/new", **form, shipping_method="Market")
+    order = created.headers["Location"].rpartition("/")[2].partition("?")[0]
+    # The button shares its form with the choice of the method.
+    page = parse_page(await anna.get(f"{ORDERS}/delivery-list"))
+    assert f"{ORDERS}/bulk/confirm-payment" in page.attribute_values("button", "formaction")
+    await anna.post_form(
+        f"{ORDERS}/bulk/confirm-payment", order=order, confirmed="1", expected_minor="500", paid_by="card"
+    )
+    view = await anna.node.node.execute(GetOrder(order, "seller"))
+    assert [transaction.method for transaction in view.payment.transactions] == ["card"]
 
 
 async def test_order_with_nothing_to_pack_gets_no_slip(anna: AdminSession, orders: list[str]) -> None:

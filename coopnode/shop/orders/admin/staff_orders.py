@@ -97,7 +97,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch(f"quantity{row}"):
                 if sku := form[f"sku{row}"].strip():
                     items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
-        draft = parse_form(CreateOrder, form, items=items, customer=parse_customer(form, errors))
+        places = await admin.node.read(lambda tx: SellerTerms(tx, context, context.member_id).offered_places)
+        is_delivery = form.get("shipping_method", "") not in ("", *(place.name for place in places))
+        customer = parse_customer(form, errors, needs_shipping_address=is_delivery and not form.get("account"))
+        draft = parse_form(CreateOrder, form, items=items, customer=customer)
         if "preview" in form:
             total = await admin.execute(request, PreviewOrder(draft))
             return await new_page.render(request, form, total=total)
@@ -200,14 +203,14 @@ def to_form_values(customer: CustomerDetails) -> Form:
     return values
 
 
-def parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:
+def parse_customer(form: Form, errors: FormErrors, *, needs_shipping_address: bool = False) -> CustomerDetails:
     """Return the customer's details. Raises InvalidFormError with their errors and those already in *errors*."""
     form = {name: text.strip() for name, text in form.items()}
     customer = CustomerDetails(form.get("name", ""), form.get("email", ""), form.get("phone", ""))
     with errors.catch("email"):
         parse_email(customer.email)
     for kind in _ADDRESS_KINDS:
-        is_needed = form.get(f"{kind}_method") and not form.get("account")
+        is_needed = needs_shipping_address and kind == "shipping"
         if is_needed or any(form.get(f"{kind}_{name}") for name in ("name", "street", "postcode", "city")):
             setattr(customer, f"{kind}_address", PostalAddress(**parse_address(form, kind, errors)))
     if errors:
