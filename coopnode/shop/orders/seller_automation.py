@@ -15,7 +15,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_sen
 from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
@@ -64,6 +64,8 @@ from coopnode.shop.taxes.held_orders import lacks_tax, require_tax
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50
 """Keeps a buyer from using up the seller's messages for an order, which are needed to ship, cancel or expire it."""
+LATE_ANSWER_MS = 10 * 60 * 1000
+"""A first quote that takes longer shows that this node was off. Twice as long as clocks may differ."""
 
 
 def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -146,7 +148,12 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         mailbox, thread_id, order
     )
     is_late = _has_missed_cutoff(mailbox.tx, terms, thread_id, order)
-    if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order):
+    short_lines = offers.find_short_lines(mailbox.tx, context, thread_id, order) if _outlasts_shortage(order) else {}
+    in_stock = [
+        line.quoted | {"quantity": encode_decimal(short_lines.get(number, line.ordered))}
+        for number, line in enumerate(order.lines)
+    ]
+    if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order, in_stock):
         reservations.clear_cooldown(mailbox.tx, order)
         delivery_days.take_place(mailbox.tx, thread_id, order)
     if _awaits_tax(mailbox.tx, terms, order):
@@ -160,15 +167,26 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
     elif is_late:
         _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
-    elif offers.is_negotiated(order) and offers.find_short_lines(mailbox.tx, context, thread_id, order):
-        _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
-    elif _may_have_planted_terms(mailbox.tx, context, order):
-        return False
+    elif short_lines or _may_have_planted_terms(mailbox.tx, context, order):
+        pass
     elif context.config.auto_accept_orders and not _needs_buyer_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
+    if short_lines:
+        _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
     return False
+
+
+def _outlasts_shortage(order: OrderState) -> bool:
+    """Return whether a placed order stands if goods run short, so that the seller decides what to supply."""
+    first, *requotes = iter_events(order, OrderEventKind.QUOTE)
+    return offers.is_negotiated(order) or (not requotes and _is_guest_gone(order, first.message.sent_at_ms))
+
+
+def _is_guest_gone(order: OrderState, quoted_at_ms: int) -> bool:
+    """Return whether a guest checked out long before the first quote, and may see no question before their day."""
+    return is_guest_party(order.buyer) and quoted_at_ms - order.history[0].message.sent_at_ms > LATE_ANSWER_MS
 
 
 def _may_have_planted_terms(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
@@ -328,6 +346,9 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             order,
             lambda sku: _get_stock_limit(tx, context, terms, thread_id, order, sku),
         )
+        if draft.lines and draft.unavailable and order.quote is None and _is_guest_gone(order, now_ms):
+            # A changed quote would hold back the other goods. So it is ordered in full, and then reported as short.
+            draft = pricing.price_request(tx, context, terms, order, lambda _sku: None)
     state = context.require_state()
     is_outside_coop = context.has_left and get_party_member_id(order.buyer) == context.member_id
     if not draft.lines or not (is_outside_coop or state.can_sell(context.member_id)):
@@ -472,14 +493,14 @@ def _can_honor_quote(
 ) -> bool:
     """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold.
 
-    An offer stands even if its goods have run short.
+    Some orders stand even if their goods have run short.
     """
     assert order.quote is not None, "an order can be placed only after a quote"
     if not payment_methods.is_still_offered(tx, context, order):
         return False
     for line in order.lines:
         available = _get_stock_limit(tx, context, terms, thread_id, order, line.quoted["sku"])
-        if available is not None and available < line.ordered and not offers.is_negotiated(order):
+        if available is not None and available < line.ordered and not _outlasts_shortage(order):
             return False
     if _awaits_tax(tx, terms, order):
         retaxed = pricing.price_request(tx, context, terms, order, lambda _: None)

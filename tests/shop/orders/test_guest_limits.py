@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import fork_report
 from coopnode.node.state.context import NodeContext
@@ -31,7 +31,7 @@ from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders import notifications, seller_automation
 from coopnode.shop.orders.batches.rpc_schemas import UpdateOrders
 from coopnode.shop.orders.buyer_automation import PriceLimit, place_order
-from coopnode.shop.orders.filters import explain_status
+from coopnode.shop.orders.filters import explain_status, find_shortage
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -469,3 +469,30 @@ def test_cancellation_is_not_called_final_while_the_seller_is_off(env: OrderEnvi
     env.post.retry_now("bert")
     env.post.deliver_all()
     assert "nothing to pay" in explain()
+
+
+@pytest.mark.parametrize("left", [0, 1])
+def test_shortage_at_an_absent_seller_needs_no_answer_from_the_guest(env: OrderEnvironment, left: int) -> None:
+    site = env.net["bert"].context
+    token = next(_TOKENS)
+    env.net.offline.add("anna")
+    items = (("flour", 3), ("ten", 2))
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, items, PriceLimit(10**9, "EUR", "pick-up"))
+    customer = {"name": "x", "email": "x@example.org"}
+    env.post.execute("bert", lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
+    env.net.run_operation("anna", rpc(SetStock), sku="ten", quantity_milli=left * 1_000)
+    pass_days(env, 0.5)
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+
+    def load_view() -> checkout.CheckoutOrderView:
+        return site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token))[0]
+
+    assert (load_view().status, load_view().payment.awaits_stock) == ("ordered", True)
+    (waiting,) = env.list_orders("anna", needs_action=True)["orders"]
+    assert "left in stock" in str(view(env, waiting["id"])["warnings"])
+    act(env, waiting["id"], "accept", lines=[[0, 3], [1, left]] if left else [[0, 3]])
+    assert [(line.sku, line.accepted) for line in load_view().lines] == [("flour", 3), ("ten", left)]
+    assert find_shortage(load_view()) is not None
+    assert get_available(env) == 0

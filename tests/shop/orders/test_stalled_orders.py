@@ -60,7 +60,7 @@ def test_goods_sold_meanwhile_are_not_promised(env: OrderEnvironment) -> None:
 
 
 def test_short_order_shows_the_contact_and_expires(env: OrderEnvironment) -> None:
-    order = check_out(env, stock_milli=1_000)
+    order = check_out(env, minutes=5, stock_milli=1_000)
     view = env.view_order("anna", order)
     assert (view["customer"]["phone"], view["next_action"], view["expected_total"]) == ("0761 123", "quote", None)
     env.net.clock.tick(32 * 24 * 60)
