@@ -25,6 +25,8 @@ FIELD_LABELS = {
     "city": Message("city"),
     "country": Message("country"),
 }
+_MISSING_POSTCODES = {("US", "MD"): "20588", ("US", "MO"): "72643", ("US", "TX"): "73960", ("US", "VA"): "20598"}
+"""Postal codes with a neighboring state's prefix that Google's metadata lacks. Like its own, they match both states."""
 
 
 class AddressRegion(Struct, frozen=True):
@@ -101,7 +103,8 @@ def _load_rules(country: str) -> AddressRules:
         for key, iso_code, name, prefix in zip_longest(*columns, fillvalue=""):
             code = iso_code or key  # the US armed forces and some territories have only a postal abbreviation
             if re.fullmatch("[A-Z0-9]{1,3}", code):
-                regions.append(AddressRegion(code, name, prefix))
+                missing = _MISSING_POSTCODES.get((country, code))
+                regions.append(AddressRegion(code, name, f"{prefix}|{missing}" if prefix and missing else prefix))
     example = data.get("zipex", "").partition(",")[0]
     return AddressRules("Z" in required, data.get("zip", ".*"), example, tuple(regions), _extract_layout(data))
 

@@ -50,3 +50,13 @@ def test_state_must_match_the_postcode() -> None:
     for region, message in (("", "Choose your state"), ("XX", "Choose your state"), ("CA", "not in California")):
         with pytest.raises(InvalidInputError, match=message):
             addresses.check_region(PostalAddress(country="US", region=region, postcode="20500"))
+
+
+@pytest.mark.parametrize(("postcode", "region"), [("20588", "MD"), ("20598", "VA"), ("72643", "MO"), ("73960", "TX")])
+def test_zip_code_with_a_neighboring_states_prefix_is_accepted(postcode: str, region: str) -> None:
+    """The states are those in the `zipcodes` package, version 3.0.0."""
+    for text in (postcode, f"{postcode}-0001"):
+        addresses.check_region(PostalAddress(country="US", region=region, postcode=text))
+        assert addresses.find_region("US", text) in ("", region)
+    with pytest.raises(InvalidInputError, match="is not in"):
+        addresses.check_region(PostalAddress(country="US", region=region, postcode=str(int(postcode) + 1)))

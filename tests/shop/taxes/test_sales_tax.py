@@ -46,6 +46,16 @@ def test_texas_shop_charges_only_where_it_collects(texas: OrderEnvironment) -> N
     assert charge(texas, "drill", "US 99201") == {"Spokane": 1_001}
 
 
+def test_texas_zip_code_with_an_oklahoma_prefix_is_imported_and_taxed(texas: OrderEnvironment) -> None:
+    run(texas, ImportTaxRates, text=HEADER + "US,TX,73960,Texhoma,1,Local,2,0,1,")
+    address = {"street": "1 Main St", "city": "Texhoma", "region": "TX", "postcode": "73960", "country": "US"}
+    customer = {"name": "Bert", "billing_address": address, "shipping_address": address}
+    limit = {"max_total_minor": 20_000, "currency": "USD", "shipping_method": "parcel"}
+    order = texas.view_order("anna", texas.buy(("drill", 1), customer=customer, price_limit=limit))
+    assert order["status"] == "accepted"
+    assert {tax["name"]: tax["tax"]["minor"] for tax in order["taxes"]} == {"State": 688, "Texhoma Local": 110}
+
+
 def test_default_rate_applies_only_in_the_own_state(env: OrderEnvironment) -> None:
     move_shop(env, "US", "78701")
     assert charge(env, "drill", "US 77002") is None
