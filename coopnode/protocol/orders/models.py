@@ -289,15 +289,23 @@ class OrderState:
 
     @property
     def is_billing_suspended(self) -> bool:
-        """Whether a dispute keeps the order off the monthly statement (protocol/spec/treasury.md, section 6).
-
-        Delivery is only the seller's claim until the buyer confirms it. After that, a complaint about one item must
-        not take back the price of all.
-        """
+        """Whether a dispute keeps goods off the monthly statement (protocol/spec/treasury.md, section 6)."""
         if not self.dispute:
             return False
         is_received = not any(line.unfulfilled or line.in_transit for line in self.lines)
         return not (is_received and self.quote is not None and self.quote.get("binding_receipt"))
+
+    @property
+    def withheld_minor(self) -> int:
+        """The part of the total that is not billed while `is_billing_suspended`.
+
+        Delivery is only the seller's claim until the buyer confirms it. After that, a complaint about one item must
+        not take back the price of the others.
+        """
+        if self.quote is None or not self.quote.get("binding_receipt"):
+            return self.total.total_minor
+        kept = ((line.quoted, decode_decimal(max(0, line.received - line.returned))) for line in self.lines)
+        return max(0, self.total.total_minor - compute_total(kept).total_minor)
 
     @property
     def is_collected(self) -> bool:

@@ -249,10 +249,12 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     quoted_ms = checkpoint.quoted_ms
     net_minor = order.total.goods_net_minor
     quoted_bp = (order.quote or {}).get("fee_bp", 0)
-    is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.is_billing_suspended
+    is_billed = order.is_centrally_billed and checkpoint.is_delivered
     # Payments are the seller's claim. Without a limit, they could credit any amount now and charge it next month.
     lowest_minor = order.total.total_minor - checkpoint.highest_total_minor
     billed_minor = max(order.balance_due_minor, lowest_minor) if is_billed else 0
+    if order.is_billing_suspended:
+        billed_minor = max(0, min(billed_minor, order.total.total_minor) - order.withheld_minor)
     if _is_collected_by_other(order):
         billed_minor = order.collected_minor - order.remitted_minor
     if group_buys.is_group_buy_share(order) and not is_guest_party(order.buyer):

@@ -13,7 +13,7 @@ from msgspec import convert
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message, _, format_calendar_date, to_entered_date
-from coopnode.common.money import format_minor, format_tax_rate
+from coopnode.common.money import format_minor, format_money, format_tax_rate
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.node.catalog.unit_prices import describe_sale_unit, get_measure_unit
@@ -252,6 +252,11 @@ def _iter_warnings(
         )
     if side is OrderSide.BUYER and not is_guest_party(order.buyer):
         yield from _iter_late_bookings(mailbox, order, OrderEventKind.REPORT_PAYMENT)
+    if order.is_centrally_billed and order.is_billing_suspended:
+        yield Message(
+            "Until the buyer closes their complaint, {price} of this order is not on the co-op statement.",
+            price=format_money(order.withheld_minor, order.currency),
+        )
     if side is OrderSide.SELLER:
         if thread_id.hex() in fork_report.load_report(mailbox.tx).changed_twice:
             yield Message("Two copies of this shop changed this order: check its history before you refund or ship.")

@@ -1074,10 +1074,17 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
         max(item["received"], item["returned"]) == item["accepted"] - item["canceled"] for item in order["lines"]
     )
     is_suspended = order["dispute"] and not (order["quote"].get("binding_receipt") and is_received)
-    if not order["quote"].get("on_statement") or not is_delivered or is_suspended:
+    if not order["quote"].get("on_statement") or not is_delivered:
         return {"billed": 0}
     totals = [grand_total(order_totals(state)) for state in history if "number" in state]
-    return {"billed": totals[-1] - min(order["paid"] - order["refunded"], max(totals))}
+    balance = totals[-1] - min(order["paid"] - order["refunded"], max(totals))
+    if not is_suspended:
+        return {"billed": balance}
+    if not order["quote"].get("binding_receipt"):
+        return {"billed": 0}
+    confirmed = [(item["quoted"], max(item["received"] - item["returned"], 0)) for item in order["lines"]]
+    unconfirmed = max(totals[-1] - grand_total(compute_totals(confirmed, None, confirmed)), 0)
+    return {"billed": max(min(balance, totals[-1]) - unconfirmed, 0)}
 
 
 def op_share_fee(inputs: VectorInput) -> VectorOutput:

@@ -646,7 +646,13 @@ def build_billing_vectors() -> list[Vector]:
             "billing is suspended",
             dispute(ship(on_statement=True).from_buyer("receive")),
         ),
-        ("dispute after a partial receipt", "billing is suspended", dispute(partly_received)),
+        ("dispute after a partial receipt", "only the confirmed goods are billed", dispute(partly_received)),
+        (
+            "dispute after a partial receipt and a payment",
+            "the payment counts toward the confirmed goods",
+            dispute(partly_received.from_seller("confirm_payment", amount_minor=100)),
+        ),
+        ("dispute without a receipt", "nothing is billed", dispute(shipped.from_seller("complete"))),
         ("closed dispute", "billing resumes", dispute(partly_received).from_buyer("close_dispute")),
         ("overpaid order", "the excess is not credited", overpaid),
         (

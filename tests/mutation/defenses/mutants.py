@@ -1074,8 +1074,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "protocol/treasury/test_sales.py::test_fee_accrues_without_the_sellers_help",
         ),
         (
-            " and not order.is_billing_suspended",
-            "",
+            "if order.is_billing_suspended:",
+            "if False:",
             "protocol/treasury/test_sales.py::test_statement_bills_only_delivered_and_undisputed_orders",
         ),
         (

@@ -297,6 +297,21 @@ def test_statement_bills_only_delivered_and_undisputed_orders() -> None:
     assert sum(sale.statement_minor for sale in get_sales(harness)) == 7_010
 
 
+def test_dispute_withholds_only_what_the_buyer_has_not_confirmed() -> None:
+    harness = OrderHarness()
+    ham = {"sku": "ham", "title": "Ham", "quantity": 5, "unit_price_minor": 10_000}
+    eggs = {"sku": "eggs", "title": "Eggs", "quantity": 1, "unit_price_minor": 300}
+    pickup = {"name": "pick-up", "kind": "pickup", "fee_minor": 0}
+    harness.place_order([ham, eggs], pickup, quote_fields={"on_statement": True, "binding_receipt": True})
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="ready")
+    harness.send(OrderSide.BUYER, "receive", lines=[[0, 5]])
+    harness.send(OrderSide.SELLER, "complete")
+    harness.send(OrderSide.BUYER, "dispute", text="One egg is cracked")
+    assert [sale.statement_minor for sale in get_sales(harness) if sale.statement_minor] == [50_300, -300]
+    harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]])
+    assert sum(sale.statement_minor for sale in get_sales(harness)) == 40_000
+
+
 def test_storefront_that_placed_the_order_derives_its_commission() -> None:
     for curator, expected in ((BUYER, [600]), (SELLER, [])):
         harness = OrderHarness()
