@@ -26,7 +26,7 @@ def load_variants(
 
 
 def select_featured_offer(reference: ListingView, offers: Sequence[ListingView]) -> ListingView:
-    """Return the first of *offers* that may be sold under the *reference* offer's title and images.
+    """Return the first of *offers* that is evidently the product which the *reference* offer's title names.
 
     A shared code is not enough, because any seller can copy it onto something else.
     """

@@ -192,6 +192,9 @@ def _render_price(item: ProductCard) -> str:
         text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'
     if deposit := filters.format_deposit(item):
         text += f' <span class="small muted">{_escape(deposit)}</span>'
+    if not unit and ("min_quantity" in item or "quantity_step" in item) and (least := get_default_quantity(item)) > 1:
+        minimum = _("Minimum order: {number}", number=i18n.format_decimal(least))
+        text += f' <span class="small muted">{_escape(minimum)}</span>'
     if crossed_out := filters.get_crossed_out_price(item):
         label = _escape(_("Regular price"))
         regular = _escape(filters.format_price(crossed_out))

@@ -108,9 +108,17 @@ async def test_short_title_neither_hides_a_cheaper_offer_nor_speaks_for_it(coop:
 
     assert "Eggs from €6.00" in results.text
     assert response.text.partition('name="add" value="')[2].startswith(f"{anna.context.member_id.hex()}:1:eggs")
-    text = parse_page(response).text.replace(" .", ".")
-    assert "Title provided by Bert. €6.00" in text
-    assert "Description provided by Bert. These are rotten." in text
+    assert "<title>Pasture eggs, dozen" in response.text
+    assert "These are rotten." not in parse_page(response).text
+
+
+@pytest.mark.parametrize("field", ["min_quantity", "quantity_step"])
+async def test_card_says_how_many_its_price_requires(coop: LocalCoop, field: str) -> None:
+    (anna,) = coop.create("Anna")
+    anna.publish_records([priced("bulk", "Eggs", 1, **{field: 1_000})])
+    async with running_node(anna) as shop:
+        assert "€0.01 Minimum order: 1,000" in parse_page(await shop.get("/?q=eggs")).text
+    coop.close()
 
 
 async def test_variants_are_one_product_with_a_picker(shop: RunningNode) -> None:

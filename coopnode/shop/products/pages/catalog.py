@@ -172,8 +172,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             featured = product_details.select_featured_offer(reference, offers)
             offers = [featured, *(offer for offer in offers if offer != featured)]
             return _build_offer_context(tx, catalog, offers, comparison) | {
-                "listing": reference,
-                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
+                "described_by": reference["member"],
+                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(featured))),
                 "is_comparison": True,
                 "product_id": product_id,
                 "offset": offset,
@@ -195,7 +195,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             selection = ShoppingCart().add_items([CartItem(member_id, sku, 1)], referrer=referral)
             alternatives = _load_alternatives(catalog, comparison, listing["member"])
             return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
-                "listing": listing,
                 "breadcrumbs": list(map(to_link, catalog.list_listing_categories(listing))),
                 "is_comparison": False,
                 "has_comparison": comparison is not None,
@@ -371,7 +370,7 @@ def format_card(
         "offer_count": product.offer_count,
         "variant_count": product.variant_count,
         "has_available_choice": product.has_available_choice,
-        # The page must show what the card did, whatever other sellers write about the product.
+        # The page must offer what the card did, whatever else other sellers list under its code.
         "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
         "lowest_price_minor": product.min_price_minor,
         "score_components": product.score_components,
