@@ -24,8 +24,12 @@ REFERENCE_BYTES = 8
 """Of an idempotency key's hash. An order's ID is longer."""
 
 
-def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -> list[ChangedStockLevel]:
+def queue_changes(
+    tx: Transaction, context: NodeContext, request: ChangeStock, *, is_correction: bool = False
+) -> list[ChangedStockLevel]:
     """Apply changes to existing products, and return each one's old and new level. The caller publishes.
+
+    For *is_correction*, see `StockEdit`.
 
     Raises:
         NodeError: A change is impossible. Nothing is changed.
@@ -60,7 +64,11 @@ def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -
         if level.quantity_milli is not None and cause.reason is not StockReason.IMPORT:
             stock_changed_here.run(tx, records.make_stock_key(sku), level.quantity_milli)
         edit = replace(
-            edit, after_milli=after_milli, available=change.available, is_shelf_count=change.sold_milli is not None
+            edit,
+            is_correction=is_correction,
+            after_milli=after_milli,
+            available=change.available,
+            is_shelf_count=change.sold_milli is not None,
         )
         edits.append(edit if deficit_milli == deficits[sku] else replace(edit, deficit_milli=deficit_milli))
         deficits[sku] = deficit_milli

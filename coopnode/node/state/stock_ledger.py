@@ -86,11 +86,15 @@ class StockEdit(Struct, frozen=True):
     is_shelf_count: bool = False
     committed_milli: int = 0
     """See `StockMovementRow` for both."""
+    is_correction: bool = False
+    """Whether the `deltas` are goods that were there all along, so that an earlier count includes them."""
 
     @property
     def delta_milli(self) -> int:
-        """The sum of the relative changes. The correction of a count moves no goods, so it has none."""
-        return 0 if self.cause.reason in ABSOLUTE_REASONS else sum(delta.change_milli for delta in self.deltas)
+        """The sum of the relative changes. A correction moves no goods, so it has none."""
+        if self.is_correction or self.cause.reason in ABSOLUTE_REASONS:
+            return 0
+        return sum(delta.change_milli for delta in self.deltas)
 
 
 def load_quantity(tx: Transaction, context: NodeContext, sku: str) -> int | None:

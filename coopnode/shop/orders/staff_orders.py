@@ -322,7 +322,7 @@ def _check_stock(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         reason = descriptions.get_unavailable_label(LIMITED_STOCK if available else SOLD_OUT)
         raise InvalidInputError("{name}: {reason}", name=sku, reason=reason)
     if corrections:  # Accepting the order publishes them.
-        queue_changes(tx, context, ChangeStock(corrections))
+        queue_changes(tx, context, ChangeStock(corrections), is_correction=True)
 
 
 def _build_exemption(terms: SellerTerms, request: CreateOrder) -> list[str]:

@@ -453,6 +453,15 @@ def test_back_order_excludes_goods_that_are_here(env: OrderEnvironment, field: s
     assert receive_flour(env, 10) == "60"
 
 
+def test_count_from_before_a_corrected_sale_includes_the_found_goods(env: OrderEnvironment) -> None:
+    counted_at_ms = env.net["anna"].context.env.now_ms() + 1
+    env.net.clock.tick()
+    enter(env, 53, is_handed_over=True, correct_stock=True)
+    count = {"sku": "flour", "quantity_milli": 70_000, "reason": "count"}
+    (level,) = run(env, ChangeStock, changes=[count], counted_at_ms=counted_at_ms)["levels"]
+    assert level["quantity_milli"] == 17_000
+
+
 def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) -> None:
     shop = ImportingShop(env.net)
     order = enter(env, 10)
