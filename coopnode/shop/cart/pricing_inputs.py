@@ -79,14 +79,14 @@ class SellerTerms:
             record = self.read_record(LISTING, key)
         else:
             record = try_decode_record(LISTING, key, remote.listing.value)
-        if record and "tax_bp" in record and self._charges_no_tax:
+        if record and "tax_bp" in record and self.charges_no_tax:
             record = {name: value for name, value in record.items() if name not in ("tax_bp", "tax_category")}
         record = record and record | self.get_default_tax(record)
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
 
     @cached_property
-    def _charges_no_tax(self) -> bool:
+    def charges_no_tax(self) -> bool:
         """Whether this is our own shop and it is exempt, so that a rate which a product still has must not apply."""
         settings = self._tx.meta.get(INVOICE_SETTINGS_KEY) if self.is_own else None
         return bool(settings and msgspec.json.decode(settings).get("exemption_reason"))

@@ -11,6 +11,7 @@ import pytest
 
 from coopnode.node.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.site import filters
 from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.rpc import rpc
@@ -31,6 +32,15 @@ async def solo_node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
     (shop,) = coop.create("Anna's Tools")
     async with running_node(shop) as node:
         yield node
+
+
+async def test_exempt_shop_shows_no_rate(coop: LocalCoop) -> None:
+    (anna,) = coop.create("Anna")
+    anna.publish_records([listing_record("c", "Candle", price_minor=1_190, currency="EUR", tax_bp=1_900)])
+    anna.run_operation(rpc(SetInvoiceSettings), exemption_reason="Small business")
+    async with running_node(anna) as node:
+        text = parse_page(await node.get(f"/listing/{anna.context.member_id.hex()}/c")).text
+    assert ("no tax is charged" in text, "19 %" in text) == (True, False)
 
 
 async def test_search_and_listing_pages(coop: LocalCoop) -> None:

@@ -431,6 +431,8 @@ def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
 
 def _add_tax(offer: ListingView, terms: SellerTerms) -> ListingView:
     """Return an offer with the rate to show, which is none where it depends on the buyer's state."""
+    if terms.charges_no_tax:
+        return omit_fields(offer, "tax_bp") | {"tax_category": "E"}
     if terms.tax_origin.country in REGIONAL_TAX_COUNTRIES:
         is_net_and_tax_free = offer.get("tax_included") is False and not is_plus_tax(offer)
         return offer if is_net_and_tax_free else omit_fields(offer, "tax_bp")
