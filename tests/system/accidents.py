@@ -225,6 +225,43 @@ def _steal_keys(coop: Coop, victim: Machine) -> None:
     votes.void_ballots(coop, victim)
 
 
+def _sell_on_two_copies(coop: Coop, victim: Machine) -> None:
+    if victim is coop.left_behind or coop.rng.random() < 0.5:
+        _run_second_copy(coop, victim)
+    else:
+        _restore_twice(coop, victim)
+
+
+def _restore_twice(coop: Coop, victim: Machine) -> None:
+    """Restore on two machines, one of which reaches nobody. Its key loses, and what it has sold must be added."""
+    copy = coop.spare
+    group = coop.find_group(victim)
+    coop.log(f"{victim} restores a file while all are off, and later from the members")
+    checks.check_shop(coop, victim)
+    coop.clock.sleep(BACKUP_DELAY_S)
+    file = victim.cli("backup", str(coop.base))["file"]
+    for member in group:
+        member.stop()
+    shutil.rmtree(copy.home, ignore_errors=True)
+    copy.source = victim.source
+    copy.recovery_key = victim.recovery_key
+    copy.cli("restore", file)
+    copy.start()
+    trade.sell_at_counter(coop, victim, copy=copy)
+    copy.stop()
+    operators.start_nodes(member for member in group if member is not victim)
+    shutil.rmtree(victim.home)
+    operators.restore_with_sheet(coop, victim, group)
+    victim.start()
+    checks.check_connections(coop, group)
+    copy.start()
+    _wait_for_alert(coop, copy, "key_replaced")
+    copy.stop()
+    operators.recover(coop, victim, "--from", str(copy.home))
+    checks.check_shop(coop, victim)
+    votes.void_ballots(coop, victim)
+
+
 def _run_second_copy(coop: Coop, victim: Machine) -> None:
     """Move to another machine, but leave the old one running. Both sell, and no order may be dropped."""
     copy = coop.spare
@@ -272,5 +309,5 @@ _ACCIDENTS: dict[Accident, Callable[[Coop, Machine], None]] = {
     Accident.OLD_BACKUP_FILE: _restore_old_file,
     Accident.OLD_DISK_IMAGE: _put_back_old_image,
     Accident.STOLEN_KEY: _steal_keys,
-    Accident.SECOND_COPY: _run_second_copy,
+    Accident.SECOND_COPY: _sell_on_two_copies,
 }
