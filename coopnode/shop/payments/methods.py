@@ -350,8 +350,14 @@ def build_quote_fields(
         is_guest=is_guest_party(order.buyer),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
     )
-    if all(method["kind"] != ShippingKind.SHIP for method in quote["shipping_methods"]):
+    deliveries = tuple(method["name"] for method in quote["shipping_methods"] if method["kind"] == ShippingKind.SHIP)
+    if not deliveries:
         methods = [method for method in methods if method.kind != DOOR]
+    elif "offer" in quote and all(method.kind in (PaymentKind.PICKUP, DOOR) for method in methods):
+        # A person has offered this delivery, which is none of the shop's usual ones.
+        methods = [
+            replace(method, shipping_methods=deliveries) if method.kind == DOOR else method for method in methods
+        ]
     offers = [
         build_confirmed_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])
     ]

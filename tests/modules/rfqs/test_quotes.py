@@ -17,6 +17,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state import stock_ledger
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users.rpc_schemas import RemoveUser, SetUser
 from tests.modules.companies.company_environment import ADMIN, CompanyEnvironment
@@ -112,6 +113,17 @@ def test_form_suggests_one_pack_for_a_small_amount_or_a_named_sku(env: CompanyEn
     form["order"] = order
     assert [(line.sku, line.quantity) for line in forms.parse_answer(form).lines] == [("R[25]", "1")]
     assert forms.parse_answer(form | {"lines.0.quantity": "0,00"}).lines == []
+
+
+def test_cash_only_shop_is_paid_at_the_door_for_a_quoted_delivery(env: CompanyEnvironment) -> None:
+    run(env.shop, AddPaymentMethod, method={"kind": "pickup"})
+    run(env.shop, SetShippingMethod, name="van", fee_minor=300, currency="EUR", postcodes=["79*"])
+    order = ask(env, "40 kg flour")
+    quote(env, "anna", {"item": 1, "sku": "flour", "unit_price": "1.70"}, currency="EUR", shipping_fee="3")
+    quoted = env.shop.view_order("bert", order)["quote"]
+    assert [method["shipping_methods"] for method in quoted["payment_methods"] if method["kind"] == "door"] == [
+        ["delivery"]
+    ]
 
 
 def test_email_lists_the_items_as_they_were_written(env: CompanyEnvironment) -> None:
