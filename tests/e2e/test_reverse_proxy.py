@@ -246,7 +246,7 @@ def test_spoofed_forwarded_for_does_not_bypass_rate_limit(reverse_proxy: Reverse
 
 
 def test_large_uploads_are_allowed_only_for_admin(reverse_proxy: ReverseProxy) -> None:
-    large = b"0" * 4 * 1024 * 1024
+    large = b"0" * 12 * 1024 * 1024
     response = reverse_proxy.request("/api/v1/checkout", headers={"Content-Type": "application/json"}, body=large)
     assert response[0] in (413, 502)  # From nginx and Caddy respectively.
     assert (
@@ -255,7 +255,7 @@ def test_large_uploads_are_allowed_only_for_admin(reverse_proxy: ReverseProxy) -
 
 
 def test_large_uploads_reach_the_admin_api(reverse_proxy: ReverseProxy) -> None:
-    large = b"0" * 4 * 1024 * 1024
+    large = b"0" * 12 * 1024 * 1024
     headers = {"Content-Type": "application/json"}
     status, _ = reverse_proxy.request("/api/v1/admin/product-images", headers=headers, body=large)
     assert status == 401  # The node asks for a token.
