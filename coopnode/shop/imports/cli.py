@@ -349,7 +349,7 @@ def _print_mapping(table: TableSource, recipe: Recipe, doubts: Mapping[str, str]
     help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
 )
 def export_inventory(state: CliContext, file: Path, format_name: str) -> None:
-    """Export all your products, including unpublished ones.
+    """Export your products, except those that you have unpublished.
 
     An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
     """
