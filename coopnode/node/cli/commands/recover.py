@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import click
 from msgspec import Struct
 from msgspec.structs import replace
 
+from coopnode.common.data_dir import PREVIOUS_PREFIX
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
@@ -168,6 +170,9 @@ def _print_result(state: CliContext, accidents: Sequence[NodeAccident], repairs:
     if not accidents and not repairs:
         output.print_line("This node shows no sign of an accident. `coopnode doctor` checks everything else.")
         output.print_line("If its keys may have been copied, run `coopnode key rotate --recovery`.")
+        for previous in sorted(state.data_dir.path.glob(f"{PREVIOUS_PREFIX}[0-9]*"))[-1:]:  # not an upgrade's
+            command = f"coopnode recover --from {shlex.quote(str(previous))}"
+            output.print_line(f"If orders are missing since the last restore, add those of the earlier data: {command}")
     elif accidents and repairs:
         output.print_line("Run `coopnode recover` again for the rest.")
     elif accidents and accidents[0].code in _REMEDIES and not is_interactive():
