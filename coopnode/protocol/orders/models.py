@@ -304,7 +304,7 @@ class OrderState:
         """
         if self.quote is None or not self.quote.get("binding_receipt"):
             return self.total.total_minor
-        kept = ((line.quoted, decode_decimal(max(0, line.received - line.returned))) for line in self.lines)
+        kept = ((line.quoted, min(line.received, self.get_billable_quantity(line))) for line in self.lines)
         return max(0, self.total.total_minor - compute_total(kept).total_minor)
 
     @property

@@ -1082,7 +1082,10 @@ def op_order_billing(inputs: VectorInput) -> VectorOutput:
         return {"billed": balance}
     if not order["quote"].get("binding_receipt"):
         return {"billed": 0}
-    confirmed = [(item["quoted"], max(item["received"] - item["returned"], 0)) for item in order["lines"]]
+    confirmed = [
+        (item["quoted"], min(item["received"], quantity))
+        for item, quantity in zip(order["lines"], effective_quantities(order), strict=True)
+    ]
     unconfirmed = max(totals[-1] - grand_total(compute_totals(confirmed, None, confirmed)), 0)
     return {"billed": max(min(balance, totals[-1]) - unconfirmed, 0)}
 

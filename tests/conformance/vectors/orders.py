@@ -652,6 +652,11 @@ def build_billing_vectors() -> list[Vector]:
             "the payment counts toward the confirmed goods",
             dispute(partly_received.from_seller("confirm_payment", amount_minor=100)),
         ),
+        (
+            "dispute after a partial receipt and a return",
+            "the return is taken from the unconfirmed goods",
+            dispute(partly_received.from_seller("receive_return", lines=[[0, 1]])),
+        ),
         ("dispute without a receipt", "nothing is billed", dispute(shipped.from_seller("complete"))),
         ("closed dispute", "billing resumes", dispute(partly_received).from_buyer("close_dispute")),
         ("overpaid order", "the excess is not credited", overpaid),
