@@ -173,9 +173,8 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         return True
-    if short_lines:
-        _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
-    return False
+    # Like the comment on missing tax, this one must come before any request for payment.
+    return bool(short_lines) and _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
 
 
 def _outlasts_shortage(order: OrderState) -> bool:

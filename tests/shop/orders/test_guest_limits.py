@@ -25,6 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury.sales import derive_order_sales
 from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_consent import EmailSubscription
+from coopnode.shop.buyers.guests.emails import decode_email
 from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
@@ -475,6 +476,9 @@ def test_cancellation_is_not_called_final_while_the_seller_is_off(env: OrderEnvi
 def test_shortage_at_an_absent_seller_needs_no_answer_from_the_guest(env: OrderEnvironment, left: int) -> None:
     site = env.net["bert"].context
     token = next(_TOKENS)
+    seller = env.net["anna"].context
+    seller.config = replace(seller.config, smtp_server="localhost")
+    env.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": "transfer", "iban": "DE89370400440532013000"})
     env.net.offline.add("anna")
     items = (("flour", 3), ("ten", 2))
     draft = checkout.SellerOrderDraft(env.net["anna"].member_id, items, PriceLimit(10**9, "EUR", "pick-up"))
@@ -489,10 +493,19 @@ def test_shortage_at_an_absent_seller_needs_no_answer_from_the_guest(env: OrderE
     def load_view() -> checkout.CheckoutOrderView:
         return site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token))[0]
 
+    def list_payment_emails() -> list[str]:
+        jobs = seller.database.read(lambda tx: tx.jobs.list_latest(9, kind="email"))
+        return [text for text in map(str, map(decode_email, jobs)) if "Payment details" in text]
+
     assert (load_view().status, load_view().payment.awaits_stock) == ("ordered", True)
+    assert list_payment_emails() == [], "they would ask for the old total"
     (waiting,) = env.list_orders("anna", needs_action=True)["orders"]
     assert "left in stock" in str(view(env, waiting["id"])["warnings"])
     act(env, waiting["id"], "accept", lines=[[0, 3], [1, left]] if left else [[0, 3]])
     assert [(line.sku, line.accepted) for line in load_view().lines] == [("flour", 3), ("ten", left)]
     assert find_shortage(load_view()) is not None
+    (email,) = list_payment_emails()
+    total = load_view().total
+    assert total is not None
+    assert f"Amount due: €{total.minor / 100:.2f}" in email
     assert get_available(env) == 0
