@@ -3,6 +3,6 @@
 Each part imports only the earlier ones: `protocol` (the pure rules) with `common`, then `node`, `shop` and `modules`.
 """
 
-__version__ = "0.4.0.dev0"
+__version__ = "0.4.0"
 HOME_ENV_VAR = "COOPNODE_HOME"
 """The environment variable that names the data directory."""

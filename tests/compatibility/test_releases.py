@@ -76,11 +76,12 @@ def test_later_migrations_allow_a_rollback(release: Path, tmp_path: Path) -> Non
 
 @every_release
 @pytest.mark.parametrize("source", ["", "{}/mill.backup", "--from={}/store"], ids=["directory", "file", "continuous"])
-def test_stored_shop_and_chain_are_intact(stored: Path, source: str) -> None:
+def test_stored_shop_and_chain_are_intact(release: Path, stored: Path, source: str) -> None:
     expected = json.loads((stored / "expected.json").read_text())
     node = NodeCli(stored / "restored" if source else stored)
     if source:
-        environment = {} if source.startswith("--from") else {"COOPNODE_PASSPHRASE": PASSPHRASE}
+        needs_passphrase = release.name.startswith("0.3.") and not source.startswith("--from")
+        environment = {"COOPNODE_PASSPHRASE": PASSPHRASE} if needs_passphrase else {}
         result = node.invoke("restore", source.format(stored), stdin=expected["recovery_key"], **environment)
         assert result.exit_code == 0, result.output
     for command, output in expected["outputs"].items():
@@ -112,7 +113,7 @@ def list_backed_up_tables(store: Path, seed: bytes) -> set[str]:
 def test_api_commands_and_settings_are_only_extended(release: Path) -> None:
     for name, contract in build_contracts().items():
         frozen = json.loads(lzma.decompress((release / f"{name}.json.xz").read_bytes()))
-        if name == "cli":
+        if name == "cli" and release.name.startswith("0.3."):
             drop_replaced_commands(frozen)
         assert ContractComparison(frozen, contract).list_breaks() == []
 
