@@ -27,6 +27,7 @@ async def log_in(browser: Browser, shop: ShopProcess) -> Person:
     return person
 
 
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 async def test_reconnect_and_restore_from_a_holders_file(
     browser: Browser, make_shop: ShopMaker, tmp_path: Path
 ) -> None:

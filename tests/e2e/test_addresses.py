@@ -105,6 +105,7 @@ def test_applicant_reconnects_after_only_reachable_member_moves(make_shop: ShopM
     wait_until(lambda: get_connectivity(anna)["address_change"] is None, "dave to connect")
 
 
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 def test_link_to_a_restored_node_shuts_out_its_old_machine(make_shop: ShopMaker, tmp_path: Path) -> None:
     anna = make_shop("anna")
     bert = make_shop("bert", **BEHIND_ROUTER)
@@ -260,6 +261,7 @@ def test_invitation_from_stopped_node_works_while_it_stays_off(
     wait_until(lambda: newcomer.get_status()["is_member"], "the admission")
 
 
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 def test_only_reachable_member_gets_its_backup_from_holders_behind_routers(
     make_shop: ShopMaker, tmp_path: Path
 ) -> None:
@@ -302,6 +304,7 @@ def test_only_reachable_member_gets_its_backup_from_holders_behind_routers(
     wait_for_full_mesh(shops)
 
 
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 def test_wizard_behind_proxy_gets_backup_from_holder_behind_router(make_shop: ShopMaker, network: ProxyNetwork) -> None:
     port = find_free_port()
     public_url = network.add_proxy("anna", lambda: ("127.0.0.1", port))

@@ -181,6 +181,7 @@ def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> Non
 
 
 @pytest.mark.parametrize("bridge", ["192.168.1"], indirect=True)
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 def test_member_behind_a_firewall_on_the_same_network_takes_a_relay(start_on_hosts: StartOnHosts) -> None:
     """It advertises its local address and connects to the other member, who cannot connect to it."""
     shops, hosts = start_on_hosts("ash", "birch")
@@ -197,6 +198,7 @@ def test_member_behind_a_firewall_on_the_same_network_takes_a_relay(start_on_hos
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.on_file  # Members keep no backup of a PostgreSQL database.
 def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
     bridge: VirtualBridge, tmp_path: Path
 ) -> None:
