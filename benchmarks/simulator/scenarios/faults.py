@@ -20,10 +20,6 @@ MAX_RECOVERY_MS = 15_000
 MAX_HEAL_S = 180.0
 MAX_RECONNECT_S = 25.0
 """Time after a mass crash by which surviving nodes must have reconnected, well before dead connections time out."""
-MIN_LIVE_SHARE = 0.15
-"""With fewer survivors, reconnecting is mostly the search for them: one random member a second for each free slot."""
-MAX_SEARCH_FACTOR = 10
-"""The multiple of that search's mean length which is allowed. Each slot then stays free with a chance of e^-10."""
 
 
 def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
@@ -54,9 +50,7 @@ def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     }
     metrics["bounds"] |= {"recovered_ms": MAX_RECOVERY_MS, "post_crash_delivery_ms": MAX_RECOVERY_MS}
     metrics["bounds"]["min_live_connections"] = min(MIN_OUTBOUND_CONNECTIONS, len(survivors) - 1)
-    live_share = len(survivors) / params.nodes
-    reconnect_s = MAX_RECONNECT_S + (MAX_SEARCH_FACTOR / live_share if 0 < live_share < MIN_LIVE_SHARE else 0)
-    cluster.run_for(max(0.0, reconnect_s - (cluster.scheduler.now_us - crash_us) / SECOND))
+    cluster.run_for(max(0.0, MAX_RECONNECT_S - (cluster.scheduler.now_us - crash_us) / SECOND))
     metrics["scenario_metrics"]["min_live_connections"] = min(
         (_count_live_connections(cluster, node) for node in survivors), default=0
     )
