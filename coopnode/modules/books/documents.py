@@ -99,8 +99,11 @@ def _iter_bills(
     numbers = {(entry.number, entry.is_purchase) for entry in booked if not entry.order}
     for record in list_documents(tx, context) if context.coop else ():
         is_purchase = record.key.creditor != (b"" if is_coop else context.member_id)
-        # Fees are booked from the co-op's journal, which has only the number. Other issuers each count from 1.
-        if (record.number, is_purchase) in numbers if record.key.charge == FEE else get_entry_id(record) in entry_ids:
+        if record.key.charge == FEE:  # Fees are booked from the co-op's journal, which has only the number.
+            is_booked = (record.number, is_purchase) in numbers
+        else:  # Each issuer counts from 1, so the number is not enough.
+            is_booked = get_entry_id(record) in entry_ids
+        if is_booked:
             yield _get_purchase_prefix(record.thread_id) if is_purchase else "", partial(load, record)
 
 

@@ -168,7 +168,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
     elif is_late:
         _explain_review(mailbox, order, automatic_texts.CHECKING_DAY)
     elif short_lines or _may_have_planted_terms(mailbox.tx, context, order):
-        pass
+        pass  # The seller decides.
     elif context.config.auto_accept_orders and not _needs_buyer_check(mailbox.tx, context, order):
         number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
