@@ -22,6 +22,7 @@ from coopnode.protocol.p2p.overlay import (
 POLL_INTERVAL_US = SECOND
 INITIAL_BACKOFF_US = SECOND // 2
 MAX_BACKOFF_US = 60 * SECOND
+FAILURE_WINDOW_US = 60 * SECOND
 SAMPLE_SIZE = 16
 """The daemon shuffles all members but never uses more than this many, so a sample is enough."""
 
@@ -38,6 +39,8 @@ class SimulatedDialer:
         """Dials in progress, by node number. True marks a short-lived connection for anti-entropy."""
         self._backoffs: dict[tuple[int, int | None], tuple[int, int]] = {}
         """By node number and relay: the earliest next attempt and the following backoff."""
+        self._failed_us: dict[int, int] = {}
+        """When a dial last failed, by node number."""
 
     def start(self, *, anti_entropy: bool) -> None:
         """Dial now and, with *anti_entropy*, schedule periodic catch-ups."""
@@ -82,8 +85,9 @@ class SimulatedDialer:
         """Start the outbound connection attempts that are due."""
         now_us = self._node.scheduler.now_us
         members = self._node.env.coop.view.state.active
+        failed_count = sum(now_us < failed_us + FAILURE_WINDOW_US for failed_us in self._failed_us.values())
         target_peers = select_peers_to_dial(
-            self._node.member.member_id, members, self._node.get_neighbors(), self._shuffle
+            self._node.member.member_id, members, self._node.get_neighbors(), self._shuffle, failed_count=failed_count
         )
         for member_id in target_peers:
             self._dial(self._node.env.coop.number_by_id[member_id], visit=False)
@@ -106,6 +110,7 @@ class SimulatedDialer:
 
     def _on_dial_failed(self, number: int) -> None:
         self._dialing.pop(number, None)
+        self._failed_us[number] = self._node.scheduler.now_us
         self.schedule_dial()
         self._node.flush()
 

@@ -174,7 +174,11 @@ class PeerDialer:
         relayed = {connection.peer for connection in self._gossip.connections if connection.is_circuit}
         neighbors = {peer: entry for peer, entry in self._gossip.get_neighbors().items() if peer not in relayed}
         dialable = {entry.member_id for entry in addresses if entry.member_id is not None} - banned
-        target_peers = set(select_peers_to_dial(own_id, members, neighbors, self._context.env.shuffle, dialable))
+        failed = {member_id for _, member_id in self._failures}
+        shuffle = self._context.env.shuffle
+        target_peers = set(
+            select_peers_to_dial(own_id, members, neighbors, shuffle, dialable, failed_count=len(failed))
+        )
         self._lacks_random_peer = bool(target_peers) and not is_full_mesh(len(members))
         target_peers.update(self._pinned_peers.difference(neighbors))
         target_peers.difference_update(banned)

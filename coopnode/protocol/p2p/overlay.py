@@ -22,6 +22,8 @@ from coopnode.protocol.p2p.plumtree import LinkStats
 
 Shuffle = Callable[[Sequence[bytes]], list[bytes]]
 """Returns its input in random order."""
+MAX_PARALLEL_DIALS = FULL_MESH_MEMBERS - 1
+"""Even if all attempts succeed, they open no more connections than a node of a full mesh has."""
 
 
 class OverlayConnection(Struct, frozen=True):
@@ -43,8 +45,14 @@ def select_peers_to_dial(
     connections: Mapping[bytes, OverlayConnection],
     shuffle: Shuffle,
     reachable: Collection[bytes] | None = None,
+    *,
+    failed_count: int = 0,
 ) -> list[bytes]:
-    """Return the members to connect to now. If `reachable` is given, random peers are chosen only from it."""
+    """Return the members to connect to now (gossip.md §3.1).
+
+    If `reachable` is given, random peers are chosen only from it. `failed_count` is the number of members that could
+    not be reached recently.
+    """
     others = set(members) - {own_id}
     existing = [connection for peer, connection in connections.items() if peer in others]
     if is_full_mesh(len(others) + 1):
@@ -56,6 +64,9 @@ def select_peers_to_dial(
     count = missing_outbound if missing_outbound > 0 else max(0, MIN_CONNECTIONS - len(alive))
     if not count:
         return []
+    if len(alive) < MIN_OUTBOUND_CONNECTIONS:
+        # After a mass outage most attempts fail, so one per free slot would leave this node cut off for a minute.
+        count = min(count + failed_count, MAX_PARALLEL_DIALS)
     # Sample only reachable members, or most attempts would fail when few are reachable.
     candidates = others if reachable is None else others.intersection(reachable)
     return shuffle(sorted(candidates - connections.keys()))[:count]

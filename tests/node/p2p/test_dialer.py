@@ -24,6 +24,7 @@ from coopnode.node.p2p.secure_socket import ChannelListener, ConnectionOrigin, S
 from coopnode.node.runtime import node_runtime
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import FULL_MESH_MEMBERS
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.circuits import build_circuit_url
 from coopnode.protocol.p2p.items import ItemKind
@@ -368,6 +369,25 @@ async def test_node_without_any_connection_retries_sooner(
     for _ in range(24):
         await harness.run_dialer(dialer, 5)
     assert canary_server.calls - before == 2 * attempts_per_minute
+
+
+async def test_isolated_node_of_large_coop_dials_more_members_while_attempts_fail(
+    net: InMemoryCoop, canary_server: CanaryServer
+) -> None:
+    names = [f"member{number}" for number in range(FULL_MESH_MEMBERS)]
+    net.create_coop("anna", *names)
+    harness = DialerHarness(net)
+    for name in names:
+        harness.dns[f"{name}.example"] = ["127.0.0.1"]
+        harness.announce(f"http://{name}.example:{canary_server.port}", member=name)
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    attempts = []
+    for seconds in (0, 1, 60):
+        before = canary_server.calls
+        await harness.run_dialer(dialer, seconds)
+        attempts.append(canary_server.calls - before)
+    await dialer.stop()
+    assert attempts == [3, 6, 3]
 
 
 async def test_dial_limit_is_per_member(harness: DialerHarness, canary_server: CanaryServer) -> None:

@@ -75,6 +75,18 @@ def test_some_connections_are_always_outbound() -> None:
     assert len(overlay.select_peers_to_dial(me, member_ids, connected, reverse_order)) == MIN_OUTBOUND_CONNECTIONS - 1
 
 
+@pytest.mark.parametrize(
+    ("live_count", "failed_count", "expected"), [(0, 0, 3), (0, 2, 5), (2, 2, 3), (2, 500, 11), (3, 500, 1)]
+)
+def test_nearly_isolated_node_dials_more_members_after_failures(
+    live_count: int, failed_count: int, expected: int
+) -> None:
+    me, *others = make_member_ids(40)
+    connected = dict.fromkeys(others[:live_count], OUTBOUND)
+    chosen = overlay.select_peers_to_dial(me, others, connected, reverse_order, failed_count=failed_count)
+    assert len(chosen) == expected
+
+
 def test_only_dialable_peers_are_chosen() -> None:
     member_ids = make_member_ids(40)
     me = member_ids[0]
