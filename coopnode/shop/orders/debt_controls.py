@@ -20,7 +20,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.late_movements import is_counted_later
 from coopnode.shop.orders.loading import reduce_thread
@@ -115,13 +115,21 @@ def _hides_goods(tx: Transaction, context: NodeContext, before: OrderState, afte
         return True
     if after.total.total_minor >= before.total.total_minor:
         return False
+    # The seller's first event, because the buyer's clock could put the order after any change of the stock.
+    quoted_ms = next(event.message.sent_at_ms for event in after.history if event.side is OrderSide.SELLER)
     for event in after.history[len(before.history) :]:
         if event.kind is OrderEventKind.RECEIVE_RETURN:
             lines = (after.lines[number].quoted for number, _ in event.body["lines"])
             skus = [line["sku"] for line in lines if not is_deposit(line)]
             is_restocked = event.body.get("restock", True)
-            if any(not is_restocked or load_quantity(tx, context, sku) is None for sku in skus):
+            if any(not is_restocked or not _is_tracked_since(tx, context, sku, quoted_ms) for sku in skus):
                 return True
             if any(is_counted_later(sku) for sku in skus):
                 return True
     return False
+
+
+def _is_tracked_since(tx: Transaction, context: NodeContext, sku: str, at_ms: int) -> bool:
+    """Return whether a product has had a quantity all the time. Staff can give it one just for a return."""
+    movements = tx.stock_movements.list_since(sku, at_ms)
+    return load_quantity(tx, context, sku) is not None and all(row.before_milli is not None for row in movements)

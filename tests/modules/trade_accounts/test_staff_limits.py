@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.permissions import ROLE_PERMISSIONS, Role
 from coopnode.common.rpc import RpcRequest, parse_request
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.runtime.actors import Actor
 from coopnode.node.runtime.audit_schemas import AuditChannel
 from coopnode.node.runtime.rpc_schemas import SetProfile
@@ -103,6 +103,31 @@ def test_packer_lowers_a_debt_only_by_counted_goods_or_empties(env: OrderEnviron
     act(env, order, "receive_return", lines=[[0, 1]])
     act(env, order, "receive_return", lines=[[1, 1]], restock=False)
     act(env, order, "receive_return", Role.MANAGER, lines=[[0, 1]], restock=False)
+
+
+def test_stock_that_was_untracked_since_the_sale_confirms_no_return(env: OrderEnvironment) -> None:
+    env.net.run_operation("anna", rpc(AddListing), sku="uncounted", listing=FLOUR)
+    add_customer(env, credit_limit="100")
+    items = [{"sku": "uncounted", "quantity": 4}]
+    earlier = enter_order(env, items=items)["id"]
+    env.net.clock.tick()
+    run_as(env, Role.CASHIER, SetStock, sku="uncounted", quantity_milli=9_000)
+    with pytest.raises(InvalidInputError, match="Ask an owner or a manager"):
+        act(env, earlier, "receive_return", Role.CASHIER, lines=[[0, 4]])
+    assert get_amount(env, "balance") == 1_000
+    env.net.clock.tick()
+    act(env, enter_order(env, items=items)["id"], "receive_return", Role.CASHIER, lines=[[0, 4]])
+    act(env, earlier, "receive_return", Role.MANAGER, lines=[[0, 4]])
+    assert get_amount(env, "balance") == 0
+
+
+def test_paid_on_delivery_leaves_out_orders_on_account(env: OrderEnvironment) -> None:
+    add_customer(env, credit_limit="100")
+    set_terms(env, credit_limit="100")
+    orders = [enter_order(env, is_handed_over=False)["id"], env.buy(("flour", 4))]
+    result = run_as(env, Role.OWNER, UpdateOrders, action="deliver-paid", orders=orders)
+    assert ["not paid on delivery" in str(row["reason"]) for row in result["skipped"]] == [True, True]
+    assert [env.view_order("anna", order)["balance_due"]["minor"] for order in orders] == [1_000, 1_000]
 
 
 def test_only_a_manager_backdates_a_payment(env: OrderEnvironment) -> None:
