@@ -62,6 +62,8 @@ class GuestRecipient(Struct, frozen=True):
     purpose: EmailPurpose | None
     """The quotas that apply; None if the owner of the address has confirmed it."""
     sender: str = ""
+    allows_one_click: bool = False
+    """Whether a mail program may unsubscribe without showing the link's page (RFC 8058)."""
 
 
 class EmailAttachment(Struct, frozen=True):
@@ -200,9 +202,10 @@ class EmailChannel:
                 message.add_attachment(content, "application", "pdf", filename=name)
         for attachment in notification.attachments:
             message.add_attachment(attachment.text, filename=attachment.name, cte="quoted-printable")
-        if guest is not None and guest.unsubscribe_url:  # One-click unsubscribing (RFC 8058)
+        if guest is not None and guest.unsubscribe_url:
             message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(guest.unsubscribe_url)}>")
-            message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
+            if guest.allows_one_click:
+                message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message
 
 

@@ -66,7 +66,10 @@ def address_with_stop_link(
     """Return an email whose link ends the subscription or, without one, blocks the address. See `GuestRecipient`."""
     subscription = email_consent.identify_subscription(context, subscription_id, address)
     stop_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
-    return replace(notification, recipient=GuestRecipient(address, stop_url, purpose, sender))
+    # Any other link can block the address, even for invoices, and only its page warns of that.
+    is_confirmed = purpose is None and bool(subscription_id)
+    recipient = GuestRecipient(address, stop_url, purpose, sender, allows_one_click=is_confirmed)
+    return replace(notification, recipient=recipient)
 
 
 def address_to_user(

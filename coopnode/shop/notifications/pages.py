@@ -47,6 +47,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             await node.read(_get_private_path, node.context, subscription, request.match_info["code"])
             if "invitation" in request.query:
                 return await render(request, "invitation")
+        elif not subscription.subscription_id:
+            return await render(request, "block")
         elif await node.read(_is_unconfirmed_checkout, subscription):
             return await render(request, "stop_order")
         return await render(request, purpose)

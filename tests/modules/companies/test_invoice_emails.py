@@ -57,6 +57,16 @@ def test_billing_address_gets_each_document(env: CompanyEnvironment, recipients:
         assert take_attachments(env) == [(address, issued) for address in recipients]
 
 
+def test_mail_program_cannot_block_the_billing_address_with_one_click(env: CompanyEnvironment) -> None:
+    env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
+    env.buy_flour(RITA, 4)
+    env.shop.send_event("anna", env.list_sales()[0]["id"], "invoice")
+    context = env.shop.net["bert"].context
+    messages = map(EmailChannel(context).build_email, context.write(take_due_emails, context, "https://bert.example"))
+    (message,) = (message for message in messages if message["To"] == BILLING)
+    assert ("List-Unsubscribe" in message, "List-Unsubscribe-Post" in message) == (True, False)
+
+
 @pytest.mark.parametrize("is_monthly", [False, True], ids=["requester has left", "monthly invoice"])
 def test_administrator_stands_in_for_a_missing_billing_address(env: CompanyEnvironment, *, is_monthly: bool) -> None:
     env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email="")))

@@ -74,6 +74,7 @@ async def test_requests_for_links_are_limited_and_reveal_no_account(coop: LocalC
     coop.clock.ahead_ms += DAY_MS
     await stranger.post("/account/sign-in", {"email": EVE})
     (message,) = await take_emails(shop)
+    assert "Block my address" in (await stranger.page(find_path(message, "/email/unsubscribe/"))).text
     await stranger.post(find_path(message, "/email/unsubscribe/"), {})
     await stranger.post("/account/sign-in", {"email": EVE})
     assert await take_emails(shop) == []

@@ -89,6 +89,7 @@ async def test_unconfirmed_address_gets_email_without_the_guests_text(coop: Loca
     assert email["Subject"].endswith("was canceled.")
     assert "> The mill is flooded." in get_text(email)
     assert "evil.example" not in email.as_string()
+    assert "List-Unsubscribe-Post" not in email, "one click would block the address for all orders"
     await guest.post(find_path(email, "/email/unsubscribe/") + "?only=order", {})
     await seller_action(shop, "comment", text="Hello")
     assert await take_emails(shop) == []
