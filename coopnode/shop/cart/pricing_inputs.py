@@ -38,7 +38,7 @@ from coopnode.shop.shipping.rpc_schemas import PickupPlace
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions, follows_eu_rules
 from coopnode.shop.taxes.models import TAX_RATE_KIND, TaxOrigin
 from coopnode.shop.taxes.places import find_origin
-from coopnode.shop.taxes.table import DEFAULT_TAX_KIND, ORIGIN_KIND, TaxTable
+from coopnode.shop.taxes.table import DEFAULT_TAX_KIND, EXEMPT_KIND, ORIGIN_KIND, TaxTable
 
 
 class SellerTerms:
@@ -87,9 +87,16 @@ class SellerTerms:
 
     @cached_property
     def charges_no_tax(self) -> bool:
-        """Whether this is our own shop and it is exempt, so that a rate which a product still has must not apply."""
-        settings = self._tx.meta.get(INVOICE_SETTINGS_KEY) if self.is_own else None
+        """Whether the shop is exempt, so that a rate which a product still has must not apply."""
+        if not self.is_own:
+            return self.has_published_exemption
+        settings = self._tx.meta.get(INVOICE_SETTINGS_KEY)
         return bool(settings and msgspec.json.decode(settings).get("exemption_reason"))
+
+    @property
+    def has_published_exemption(self) -> bool:
+        """Whether the shop has told other sites that it is exempt."""
+        return EXEMPT_KIND.encode() in self._policies
 
     @cached_property
     def visibility(self) -> CatalogVisibility:

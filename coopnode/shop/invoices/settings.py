@@ -28,7 +28,7 @@ from coopnode.shop.orders import addresses
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions
 from coopnode.shop.taxes.publishing import publish_origin
-from coopnode.shop.taxes.table import DEFAULT_TAX_KIND
+from coopnode.shop.taxes.table import DEFAULT_TAX_KIND, EXEMPT_KIND
 
 MAX_PAYMENT_DAYS = 365
 MAX_RETENTION_YEARS = 30
@@ -102,8 +102,12 @@ def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:
 
 
 def load_taxing_terms(tx: Transaction, context: NodeContext) -> SellerTerms:
-    """Return this member's terms, after publishing their place of business if other sites have an outdated one."""
+    """Return this member's terms, after publishing their place of business and exemption if those are outdated."""
     terms = SellerTerms(tx, context, context.member_id)
+    if terms.charges_no_tax != terms.has_published_exemption:
+        policy = {"kind": EXEMPT_KIND} if terms.charges_no_tax else None
+        own_records.publish_records(tx, context, [(POLICY, EXEMPT_KIND.encode(), policy)])
+        terms = SellerTerms(tx, context, context.member_id)
     if publish_origin(tx, context, terms, asdict(load_invoice_settings(tx))):
         return SellerTerms(tx, context, context.member_id)
     return terms

@@ -33,6 +33,8 @@ from coopnode.shop.taxes.models import (
 
 DEFAULT_TAX_KIND = "default_tax"
 """The kind and the key of the policy with the rate for listings that state none."""
+EXEMPT_KIND = "tax_exempt"
+"""The kind and the key of the policy by which a seller says that they charge no tax."""
 ORIGIN_KIND = "tax_origin"
 """The kind and the key of the policy that holds a `TaxOrigin`."""
 MAX_PAGES = 200

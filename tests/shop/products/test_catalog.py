@@ -43,6 +43,18 @@ async def test_exempt_shop_shows_no_rate(coop: LocalCoop) -> None:
     assert ("no tax is charged" in text, "19 %" in text) == (True, False)
 
 
+@pytest.mark.parametrize("is_exempt", [True, False])
+async def test_other_site_shows_a_rate_only_once_an_exemption_has_ended(coop: LocalCoop, is_exempt: bool) -> None:
+    anna, bert = coop.create("Anna", "Bert")
+    anna.publish_records([listing_record("c", "Candle", price_minor=1_190, currency="EUR", tax_bp=1_900)])
+    for reason in ["Small business"] if is_exempt else ["Small business", ""]:
+        anna.run_operation(rpc(SetInvoiceSettings), exemption_reason=reason)
+        coop.sync()
+    async with running_node(bert) as node:
+        text = parse_page(await node.get(f"/listing/{anna.context.member_id.hex()}/c")).text
+    assert ("no tax is charged" in text, "incl. 19" in text) == (is_exempt, not is_exempt)
+
+
 async def test_search_and_listing_pages(coop: LocalCoop) -> None:
     anna, bert = coop.create("Anna", "Bert & Söhne", coop="North")
     now = coop.clock.now_ms()
