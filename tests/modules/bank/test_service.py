@@ -72,6 +72,18 @@ def test_payment_for_a_canceled_order_is_due_back_until_its_refund_is_imported(s
     assert get_state(shop, order) == ("refunded", 0)
 
 
+@pytest.mark.parametrize("days", [0, 400])
+def test_payment_for_an_expired_order_is_a_task(shop: OrderEnvironment, days: int) -> None:
+    order, reference = buy(shop)
+    for wait_days in (14, days):
+        shop.net.clock.tick(wait_days * 24 * 60)
+        shop.post.run_maintenance()
+    assert shop.view_order("anna", order)["display_status"] == "expired"
+    assert import_files(shop, to_camt((950, reference)))["outcomes"] == ["order_closed"]
+    assert get_state(shop, order) == ("refund_due", -950)
+    assert [row["next_action"] for row in shop.list_orders("anna", needs_action=True)["orders"]] == ["refund"]
+
+
 def test_assigned_debit_does_not_lower_the_price(shop: OrderEnvironment) -> None:
     order, reference = buy(shop)
     import_files(shop, to_camt((950, reference), (-300, reference)))

@@ -30,6 +30,7 @@ from coopnode.shop.notifications.content import render_text
 from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders import handlers, loading
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.automatic_texts import RUN_SHORT
 from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList
 from coopnode.shop.orders.rpc_schemas import BuyItems, EraseCustomerData, SubmitOrderAction
 from coopnode.shop.orders.tables.order_rows import move_checkout
@@ -229,6 +230,31 @@ def test_email_about_a_changed_order_has_the_shortage_and_the_chosen_shipping(co
     text = render_confirmation(coop, cart.token)
     for expected in ("needs your approval", "1 × Pan (instead of 2)", "Total: €14.90", "within 7 days"):
         assert expected in text
+
+
+def test_payment_during_one_sellers_shortage_serves_the_others_and_the_rest_is_due_back(coop: CollectingCoop) -> None:
+    context = coop.env.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=False)
+    cart = coop.check_out(anna=3, cara=1)
+    coop.env.send_event("anna", cart.orders["anna"], "comment", text=RUN_SHORT)
+    assert coop.get_balance(cart) == 4_760
+    coop.import_transfer(cart, 4_760)
+    assert coop.env.view_order("cara", cart.orders["cara"])["payment"]["status"] == "paid"
+    coop.env.send_event("anna", cart.orders["anna"], "accept", lines=[[0, 1]])
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (-2_380, 1_190)
+    assert list_tasks(coop) == ["Joint payments to refund"]
+
+
+@pytest.mark.parametrize("paid_on", ["2028-01-10", "2029-01-10"])
+def test_payment_after_all_orders_have_expired_is_due_back(coop: CollectingCoop, paid_on: str) -> None:
+    cart = coop.check_out(anna=1, cara=1)
+    for day in ("2028-01-05", paid_on):
+        set_time(coop.env, f"{day}T09:00Z")
+        coop.env.post.run_maintenance()
+        coop.env.post.deliver_all()
+    assert coop.env.view_order("anna", cart.orders["anna"])["display_status"] == "expired"
+    coop.import_transfer(cart, 2_380, paid_on)
+    assert (coop.get_balance(cart), list_tasks(coop)) == (-2_380, ["Joint payments to refund"])
 
 
 def test_buyer_gets_one_email_for_each_payment_and_refund(coop: CollectingCoop) -> None:
