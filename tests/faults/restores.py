@@ -76,9 +76,12 @@ class RestoreScenario:
 
     # Member actions
 
-    def publish_listing(self, name: str) -> None:
+    def publish_listing(self, name: str) -> tuple[str, str]:
+        """Publish one listing, and return its SKU and title."""
         self.count += 1
-        self.net.publish_listings(name, {f"{self.rng.randrange(6)}": f"thing {self.count}"})
+        sku, title = f"{self.rng.randrange(6)}", f"thing {self.count}"
+        self.net.publish_listings(name, {sku: title})
+        return sku, title
 
     def place_order(self, name: str) -> None:
         seller = self.rng.choice([candidate for candidate in NAMES if candidate != name])
@@ -91,9 +94,9 @@ class RestoreScenario:
 
     def add_room_task(self, name: str) -> None:
         self.count += 1
-        self.rooms.perform(
-            name, self.room, "save_task", {"title": f"Task {self.count}", "assignee": name, "due": "2027-02-01"}
-        )
+        assignee = self.net[name].member_id.hex()  # A member's name changes with their machine.
+        task = {"title": f"Task {self.count}", "assignee": assignee, "due": "2027-02-01"}
+        self.rooms.perform(name, self.room, "save_task", task)
 
     def hold_vote(self, name: str) -> None:
         self.count += 1
@@ -106,7 +109,7 @@ class RestoreScenario:
         self.backups[name].append(write_old_file(self.net[name].context, self.net.path))
 
     def run_random_steps(self, steps: int) -> None:
-        weighted_steps: list[Callable[[str], None]] = [
+        weighted_steps: list[Callable[[str], object]] = [
             *[self.publish_listing] * 4,
             *[self.place_order] * 3,
             *[self.add_room_task] * 2,
@@ -209,16 +212,21 @@ class RestoreScenario:
         self.net.offline.add(name)
         self.net.connect("clone", *others)
         self.net.offline.clear()
+        latest_edits = {}
         for node_name in (name, "clone", name):
             self.net.clock.tick()
-            self.publish_listing(node_name)
+            sku, title = self.publish_listing(node_name)
+            latest_edits[sku] = node_name, title
         if PublisherPhase.HALTED not in (self.net[name].phase, self.net["clone"].phase):
             raise RestoreViolationError("forked", f"two nodes keep publishing for {name}")
         for node_name in others:
             if self.rng.random() < 0.5:
                 self.place_order(node_name)
         before = self.capture_peer_state(name)
-        before["listings"] |= self.get_pending_listings("clone" if keeps_clone else name)
+        kept = "clone" if keeps_clone else name
+        # Peers follow one of the two nodes, so they may lack the newest edits that the kept one has signed.
+        before["listings"] |= {sku: title for sku, (author, title) in latest_edits.items() if author == kept}
+        before["listings"] |= self.get_pending_listings(kept)
         self.net.stop(name)
         self.net.stop("clone")
         if keeps_clone:
