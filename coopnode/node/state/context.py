@@ -33,6 +33,7 @@ from coopnode.node.state import (
     keystore,
     last_contacts,
     local_coop_state,
+    recovered_currency,
     restore_detection,
     sheet_replacement,
     suspect_threads,
@@ -555,6 +556,8 @@ class NodeContext:
         """Merge another branch of this member's catalog, and publish the result."""
         # A halt or a key recovery may have overtaken the download.
         if self.publisher.halt_reason is None and catalog_history.is_wanted(tx, head):
+            if self.publisher.get_own_head(tx) is None:  # Only the keys were recovered, and no settings.
+                self.config = recovered_currency.adopt_currency(self.data_dir, self.config, branch)
             self.publisher.merge_branch(tx, head, branch)
         self.process_pending(tx)
 

@@ -40,7 +40,7 @@ _WAS_IT_YOU = "Was it you who had replaced the key? Then your later orders are a
 _NOT_RECOVERED = (
     "Only your products and your orders with other members come back. Your own site's orders and their invoices, "
     "images, payment details, settings and users do not. On a new machine, first enter your currency, country and "
-    "time zone with `coopnode config set`, or new prices are in euros."
+    "time zone with `coopnode config set`, or prices are in euros until your products are back."
 )
 _OFFERED_COPY = NodeAccident(
     "outdated_copy",

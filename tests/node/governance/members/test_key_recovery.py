@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from coopnode.common import config
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.node.governance.members.rpc_schemas import CreateCoop, GetKey, RotateKey
 from coopnode.node.governance.rpc_schemas import CreateProposal
-from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, GetStatus
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, GetStatus, SetProfile
 from coopnode.node.state import fork_report, keystore
 from coopnode.node.state.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.protocol.p2p.items import ItemKind
@@ -86,6 +90,29 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
     sync_all(five_members)
     assert_chain_consistent(five_members)
     assert_quiescent(five_members)
+
+
+@pytest.mark.parametrize(
+    ("prices", "chosen", "currency"),
+    [(["CAD", "MXN", "MXN"], "", "MXN"), ([], "", "USD"), (["EUR"], "", "EUR"), (["USD"], "CAD", "CAD")],
+)
+def test_member_recovered_by_vote_gets_their_currency_back(
+    five_members: InMemoryCoop, prices: list[str], chosen: str, currency: str
+) -> None:
+    five_members.run_operation("anna", rpc(SetProfile), profile={"name": "anna", "country": "US"})
+    for number, code in enumerate(prices):
+        listing = {"title": "Bread", "price_minor": 400, "currency": code}
+        five_members.run_operation("anna", rpc(AddListing), sku=str(number), listing=listing)
+    five_members.run_operation("anna", lambda tx, context: context.publish_contact(tx, []))
+    lost = five_members["anna"].member_id
+    five_members.stop("anna")
+    claim = start_recovery(five_members, "new", lost)["claim"]
+    context = five_members["new"].context
+    if chosen:
+        config.update_setting(context.data_dir.config, "currency", chosen)
+        context.config = replace(context.config, currency=chosen)
+    approve_poll(five_members, propose_rekey(five_members, claim["text"]), "bert", "cora", "dora", "emil")
+    assert context.config.currency == config.load_config(context.data_dir.config).currency == currency
 
 
 def test_member_recovered_by_vote_asks_for_all_their_orders(five_members: InMemoryCoop) -> None:
