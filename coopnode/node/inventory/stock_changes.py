@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from hashlib import sha256
 
@@ -76,7 +77,21 @@ def queue_changes(
         level.available = change.available
     stock_ledger.record_edits(tx, included, context.env.now_ms())
     stock_ledger.queue_edits(tx, context, edits)
+    if counted_at_ms:
+        _take_back_found_goods(tx, context, edits, levels, counted_at_ms)
     return list(levels.values())
+
+
+def _take_back_found_goods(
+    tx: Transaction, context: NodeContext, edits: list[StockEdit], levels: Mapping[str, ChangedStockLevel], at_ms: int
+) -> None:
+    """Keep backdated goods from counting twice, and update their *levels*."""
+    arrived = Counter[str]()
+    for edit in edits:
+        arrived[edit.sku] += edit.delta_milli
+    for sku, arrived_milli in (+arrived).items():
+        stock_ledger.take_back_found_goods(tx, context, sku, at_ms, arrived_milli)
+        levels[sku].quantity_milli = stock_ledger.load_quantity(tx, context, sku)
 
 
 def load_committed(tx: Transaction, skus: list[str], at_ms: int | None = None) -> Mapping[str, int]:

@@ -28,12 +28,14 @@ from coopnode.node.inventory.rpc_schemas import (
     SetSalePrice,
 )
 from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.own_records import get_own_records
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.checkout import SellerOrderDraft, build_checkout_views, check_out
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscount
+from coopnode.shop.orders import late_movements
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
@@ -51,6 +53,7 @@ from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, 
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.shop.orders.amending import add_code
 from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment, run
+from tests.support.rpc import rpc
 
 
 @pytest.fixture
@@ -460,6 +463,64 @@ def test_count_from_before_a_corrected_sale_includes_the_found_goods(env: OrderE
     count = {"sku": "flour", "quantity_milli": 70_000, "reason": "count"}
     (level,) = run(env, ChangeStock, changes=[count], counted_at_ms=counted_at_ms)["levels"]
     assert level["quantity_milli"] == 17_000
+
+
+def pass_time(env: OrderEnvironment) -> int:
+    """Let some time pass, and return a moment within it."""
+    at_ms = env.net["anna"].context.env.now_ms() + 1
+    env.net.clock.tick()
+    return at_ms
+
+
+def receive_flour_late(env: OrderEnvironment, quantity: int, at_ms: int) -> int:
+    """Book a backdated goods receipt, and return the quantity for sale."""
+    receipt = {"sku": "flour", "delta_milli": quantity * 1_000, "reason": "receipt"}
+    (level,) = run(env, ChangeStock, changes=[receipt], counted_at_ms=at_ms, skip_outdated=True)["levels"]
+    left = int(run(env, GetInventoryItem, sku="flour")["quantity"])
+    assert level["quantity_milli"] == left * 1_000
+    return left
+
+
+@pytest.mark.parametrize(("quantities", "left"), [([20], [17]), ([2], [0]), ([2, 20, 5], [0, 19, 24])])
+def test_receipt_from_before_a_corrected_sale_includes_the_found_goods(
+    env: OrderEnvironment, quantities: list[int], left: list[int]
+) -> None:
+    received_ms = pass_time(env)
+    enter(env, 53, is_handed_over=True, correct_stock=True)
+    assert [receive_flour_late(env, quantity, received_ms) for quantity in quantities] == left
+
+
+def test_receipt_explains_only_the_goods_that_were_found_after_it(env: OrderEnvironment) -> None:
+    times_ms = []
+    for quantity in (53, 4):
+        times_ms.append(pass_time(env))
+        enter(env, quantity, is_handed_over=True, correct_stock=True)
+    assert receive_flour_late(env, 1, pass_time(env)) == 1
+    assert receive_flour_late(env, 10, times_ms[1]) == 1 + 10 - 4
+    assert receive_flour_late(env, 10, times_ms[0]) == 50 - 53 - 4 + 21
+
+
+def test_found_goods_are_taken_back_once_by_a_late_count_and_a_late_receipt(env: OrderEnvironment) -> None:
+    counted_at_ms = pass_time(env)
+    received_ms = pass_time(env)
+    enter(env, 53, is_handed_over=True, correct_stock=True)
+    count = {"sku": "flour", "quantity_milli": 40_000, "reason": "count"}
+    run(env, ChangeStock, changes=[count], counted_at_ms=counted_at_ms, skip_outdated=True)
+    assert receive_flour_late(env, 20, received_ms) == 40 + 20 - 53
+
+
+def test_return_from_before_a_corrected_sale_includes_the_found_goods(env: OrderEnvironment) -> None:
+    order = enter(env, 5, is_handed_over=True)
+    returned_ms = pass_time(env)
+    enter(env, 48, is_handed_over=True, correct_stock=True)
+    request = {"order": order["id"], "action": "receive_return", "data": {"lines": [[0, 5]]}}
+
+    def receive_return(tx: Transaction, context: NodeContext) -> None:
+        with late_movements.track_goods(tx, context, returned_ms, {"flour": 0}):
+            rpc(SubmitOrderAction)(tx, context, **request)
+
+    env.net.run_operation("anna", receive_return)
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == "2"
 
 
 def test_import_asks_before_it_offers_sold_goods_again(env: OrderEnvironment) -> None:
