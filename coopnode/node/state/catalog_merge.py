@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from coopnode.node.state import catalog_history, fork_report
 from coopnode.node.state.catalog_history import CatalogChanges, StockMovement
-from coopnode.node.storage import Transaction
+from coopnode.node.storage import Transaction, instance_ids
 from coopnode.node.storage.trie.chunk_rows import hash_key
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.discounts import DISCOUNT, DISCOUNT_CODE
@@ -41,6 +41,8 @@ _OFFER_COLLECTIONS = (
 _MAX_REPORTED_RECORDS = 100
 _DISTRUSTED_UNTIL_KEY = "offers_distrusted_until_ms"
 _STOCK_MERGED_UNTIL_KEY = "stock_merged_until_ms"
+_STOCK_MERGED_INSTANCE_KEY = "stock_merged_instance"
+"""Key in `meta`: the instance whose stock was merged last."""
 
 
 class BranchDownload:
@@ -127,6 +129,7 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
     catalog_history.accept_until(tx, head.stream.number, head.version)
     if head.stream.number == records.get_stream_number(STOCK):
         tx.meta.set_int(_STOCK_MERGED_UNTIL_KEY, max(get_stock_merged_until_ms(tx), head.version.rev // 1_000))
+        tx.meta.set(_STOCK_MERGED_INSTANCE_KEY, head.instance)
 
 
 def get_stock_merged_until_ms(tx: Transaction) -> int:
@@ -134,10 +137,21 @@ def get_stock_merged_until_ms(tx: Transaction) -> int:
     return tx.meta.get_int(_STOCK_MERGED_UNTIL_KEY)
 
 
-def may_lack_sales(tx: Transaction, head: SignedHead) -> bool:
+def has_merged_third_copy(tx: Transaction, source: Transaction) -> bool:
+    """Return whether we have merged the stock of a copy that the database *source* knows nothing of.
+
+    A merge has only two sides, so it keeps the sales of just one of the other copies.
+    """
+    instance = tx.meta.get(_STOCK_MERGED_INSTANCE_KEY)
+    if instance in (None, source.meta.get(_STOCK_MERGED_INSTANCE_KEY)):
+        return False
+    return instance not in instance_ids.get_recorded_ids(source.meta, instance_ids.RUN_IDS_KEY)
+
+
+def may_lack_sales(tx: Transaction, source: Transaction, head: SignedHead) -> bool:
     """Return whether a known head's stock was neither signed nor merged here. Release 0.3 kept no record of either."""
     has_stock = head.stream.number == records.get_stream_number(STOCK)
-    is_merged = head.version.rev // 1_000 <= get_stock_merged_until_ms(tx)
+    is_merged = head.version.rev // 1_000 <= get_stock_merged_until_ms(tx) and not has_merged_third_copy(tx, source)
     return has_stock and not is_merged and not tx.own_heads.contains(head.head_id)
 
 
@@ -208,5 +222,5 @@ def _keep_stock_limits(tx: Transaction, stream: StreamId, merged: BranchRecords,
         is_pending, listing = tx.pending_edits.get(LISTING, listing_key)
         if not is_pending:
             listing = tx.catalogs.get(stream, LISTING, listing_key)
-        if merged.get((LISTING, listing_key), listing) is not None:
+        if merged.get((LISTING, listing_key), listing) or tx.inventory.get_unpublished(listing_key):
             merged[STOCK, key] = records.encode_record(STOCK, key, {"quantity_milli": 0, "updated_at_ms": now_ms})

@@ -205,8 +205,13 @@ def reconcile_recovered_order(
     thread = load_thread(tx, thread_id)
     restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
     merged_ms = catalog_merge.get_stock_merged_until_ms(tx)
-    newer = {message_id for message_id, at_ms in tx.messages.get_times_ms(thread_id).items() if at_ms >= restored_ms}
+    times_ms = tx.messages.get_times_ms(thread_id)
     recovered = tx.messages.get_times_ms(thread_id, first_seq)
+    newer = {message_id for message_id, at_ms in times_ms.items() if at_ms >= restored_ms}
+    # An old disk image works on until it notices the rollback. The lost copy has not seen that work either.
+    forked_ms = min(recovered.values(), default=restored_ms)
+    own_ids = {message.message_id for message in thread.by_author.get(order.seller, ())} - recovered.keys()
+    newer |= {message_id for message_id in own_ids if times_ms[message_id] > forked_ms}
 
     def replay_until(until_ms: int) -> OrderState | None:
         later = {message_id for message_id, at_ms in recovered.items() if at_ms > until_ms}

@@ -14,8 +14,8 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.governance.operator_alerts import get_alerts
-from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
-from coopnode.node.runtime.backups import other_copy, state, status
+from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SaveProduct, SetStock
+from coopnode.node.runtime.backups import other_copy, restore, state, status
 from coopnode.node.runtime.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult, TakeOverPublishing
 from coopnode.node.state import catalog_history, fork_report, keystore
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
@@ -25,6 +25,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
 from coopnode.shop.cart import checkout
+from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.operations import export_document
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.shop.orders import buyer_automation, catalog_versions
@@ -38,7 +39,7 @@ from coopnode.shop.webhooks import idempotency
 from coopnode.shop.webhooks.tables.webhooks import WebhookEndpointRow, WebhookTable
 from tests.support.backups import get_sheet, restore_file, write_file, write_old_file
 from tests.support.members import sign_head
-from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
+from tests.support.order_environment import CUSTOMER, FLOUR, SALT, OrderEnvironment, create_environment
 from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
@@ -147,6 +148,35 @@ def test_stock_is_named_if_the_history_cannot_tell_whether_it_includes_added_ord
     assert anna.context.database.read(fork_report.load_report).doubtful_records == ["flour"]
 
 
+@pytest.mark.parametrize("sources", [("first", "second"), ("second", "first")], ids="-".join)
+def test_stock_is_named_if_three_copies_have_sold(market: OrderEnvironment, sources: tuple[str, str]) -> None:
+    for name, quantity in (("first", 3), ("second", 4)):
+        market.net.offline.add("anna")
+        sell(market, quantity)
+        market.net.back_up("anna", name)
+        market.net.restore("anna", "image")
+        start(market, "anna")
+    database = market.net["anna"].context.database
+    for source, named in zip(sources, ([], ["flour"]), strict=True):
+        assert len(merge(market, source).orders) == 1
+        assert database.read(fork_report.load_report).doubtful_records == named
+    assert "conflicting_orders" in list_alerts(market)
+
+
+def test_order_canceled_by_its_buyer_there_and_by_its_seller_here_is_restocked_once(market: OrderEnvironment) -> None:
+    order = market.buy(("flour", 5))
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    meet_peers(market)
+    market.send_event("bert", order, "cancel")
+    boot_image(market)
+    act(market, order, "cancel")
+    meet_peers(market)
+    meet_peers(market)
+    assert (market.view_order("anna", order)["status"], get_stock(market)["flour"]) == ("canceled", 50)
+
+
 def test_count_since_the_fork_wins_over_lost_sales(market: OrderEnvironment) -> None:
     sell(market, 3)
     boot_image(market)
@@ -160,6 +190,15 @@ def test_product_deleted_there_and_edited_here_is_sold_out(market: OrderEnvironm
     market.net.run_operation("anna", rpc(RemoveListing), sku="salt")
     boot_image(market)
     market.net.publish_listings("anna", {"salt": "Sea salt"})
+    meet_peers(market)
+    assert get_stock(market)["salt"] == 0
+
+
+def test_product_deleted_there_and_unpublished_here_is_sold_out(market: OrderEnvironment) -> None:
+    market.net.run_operation("anna", rpc(RemoveListing), sku="salt")
+    boot_image(market)
+    variant = {"sku": "salt", "listing": SALT, "is_published": False}
+    market.net.run_operation("anna", rpc(SaveProduct), variants=[variant])
     meet_peers(market)
     assert get_stock(market)["salt"] == 0
 
@@ -435,6 +474,29 @@ def test_order_invoiced_by_both_copies_keeps_both_invoices_and_voids_one(market:
     assert (report.voided_invoices, report.unrecorded_invoices) == ({"INV-27-00001": "INV-27-00002"}, {})
     conflicts = context.database.read(lambda tx: " ".join(map(str, status.describe_conflicts(tx))))
     assert "INV-27-00001 was voided with a credit note, and INV-27-00002 stands." in conflicts
+
+
+def test_receipt_issued_again_after_restoring_a_file_of_release_0_3_is_voided(
+    market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    net = market.net
+    with monkeypatch.context() as patch:  # That release gave a counter sale no receipt by itself.
+        patch.setattr(issuing, "issue_automatic_invoice", lambda *_: None)
+        items = [{"sku": "flour", "quantity": 2}]
+        order = net.run_operation("anna", rpc(CreateOrder), items=items, is_paid=True, is_handed_over=True)["id"]
+    file = write_old_file(net["anna"].context, net.path)
+    env = net["anna"].context.env
+    act(market, order, "invoice")
+    net.back_up("anna", "lost")
+    net.clock.tick()
+    restore.restore_old_file(file, None, DataDirectory(net.path / "anna"), env)
+    start(market, "anna")
+    meet_peers(market)
+    act(market, order, "invoice")
+    assert merge(market, "lost").orders == [order]
+    state = net["anna"].context.database.read(load_order, bytes.fromhex(order))
+    assert (len(state.invoices), len(state.credit_notes)) == (2, 1)
+    assert state.invoiced_minor == state.total.total_minor == 500
 
 
 def test_invoice_that_no_longer_fits_its_order_is_reported_and_stays_on_file(market: OrderEnvironment) -> None:
