@@ -226,3 +226,18 @@ async def test_every_answer_shows_the_old_and_the_new_stock(member: AdminSession
     partly = await member.post_form(f"{LIST}/bulk/set_stock", sku="h\ngone", value="-1", confirmed="1")
     assert "Hammer: 40 → 39" in partly.text
     assert "Hammer: 39 → 37" in (await submit(member, await member.get(f"{EDITOR}?sku=h"), quantity0="-2")).text
+
+
+async def test_open_editor_does_not_bring_back_a_deleted_variant_without_its_stock(member: AdminSession) -> None:
+    options = {"option0": "Size", "new_values0": "S, M"}
+    draft = await submit(
+        member, await member.get(EDITOR), title="Shirt", price0="20", command="add_variants", **options
+    )
+    editor = await submit(member, draft, quantity0="3", quantity1="4")
+    assert read_fields(editor)["sku1"] == "shirt-m"
+    await submit(member, editor, remove1="1")
+    refusal = await submit(member, editor, brand="Loom")
+    assert await list_stock(member) == {"shirt-s": "3"}
+    assert "This variant was deleted meanwhile." in refusal.text
+    await submit(member, refusal, remove1="1")
+    assert (await get_listing(member, "shirt-s"))["brand"] == "Loom"

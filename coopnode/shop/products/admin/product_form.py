@@ -253,6 +253,8 @@ class ProductForm:
         variants = []
         for index, row in enumerate(self.rows):
             if not row.is_removed:
+                if row.saved_sku and row.saved_sku not in saved:  # Saving would bring it back without its stock.
+                    errors[f"row{index}"] = Message("This variant was deleted meanwhile. Remove it, and add it again.")
                 listing = self._apply_changes(saved.get(row.saved_sku, template), changes, before)
                 variants.append(self._build_variant(index, listing, before, errors))
         if errors:
