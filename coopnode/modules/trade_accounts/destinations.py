@@ -21,9 +21,6 @@ from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import TRADING_TERMS, Destination, DestinationKey, ShopFiles
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, try_decode_record
-from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 
 
@@ -36,7 +33,7 @@ def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]
     accounts = tx.table(TradeAccountTable).list_by_seller(own_id)
     names = {account.customer_id: account.name for account in accounts}
     for account in accounts:
-        name = account.name or _get_member_name(tx, account.customer_id)
+        name = account.name or destinations.describe_member(tx, account.customer_id)
         if account.status == AccountStatus.APPROVED:
             yield _describe_terms(account, name)
         if (top_up := _find_latest_top_up(tx, account)) is not None:
@@ -54,16 +51,9 @@ def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]
         yield Destination(
             DestinationKey(TRADING_TERMS, f"price list {row.name} {row.version} {b''.join(customers).hex()}"),
             Message("Price list {name}", name=row.name),
-            ", ".join(names.get(customer) or _get_member_name(tx, customer) for customer in customers),
+            ", ".join(names.get(customer) or destinations.describe_member(tx, customer) for customer in customers),
             partial(_remove_price_list, row.name),
         )
-
-
-def _get_member_name(tx: Transaction, member_id: bytes) -> str:
-    """Return the name in a member's profile with the start of their ID, since a profile can claim any name."""
-    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
-    profile = try_decode_record(PROFILE, PROFILE_KEY, value)
-    return f"{profile['name']} ({member_id.hex()[:8]})" if profile else member_id.hex()[:8]
 
 
 def _describe_terms(account: TradeAccountRow, name: str) -> Destination:

@@ -6,6 +6,7 @@ each of them. Outside a review, nothing here has any effect.
 
 A feature takes part with the `list_destinations` hook, and by asking `is_paused` before each use.
 Work for a paused destination waits in its queue; see `JobKind.is_paused`.
+What the shop needs in order to sell, such as its shipping methods and profile, is listed but stays in use.
 """
 
 from __future__ import annotations
@@ -27,6 +28,9 @@ from coopnode.node.state import suspect_threads
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import Transaction, hooks
 from coopnode.node.storage.hooks import Hook
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, try_decode_record
+from coopnode.protocol.limits import STREAM_PUBLIC
 
 PAUSED = Message("This is paused since the recovery, until the shop's owner confirms it with `coopnode recover`.")
 TRADING_TERMS = "trading terms"
@@ -187,6 +191,13 @@ def decide(tx: Transaction, context: ShopFiles, keep: Collection[str], remove: C
     for resume in dict.fromkeys(destination.resume for key_id in keep for destination in unconfirmed[key_id]):
         if resume is not None:
             resume(tx, context)
+
+
+def describe_member(tx: Transaction, member_id: bytes) -> str:
+    """Return the name in a member's profile with the start of their ID, since a profile can claim any name."""
+    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
+    profile = try_decode_record(PROFILE, PROFILE_KEY, value)
+    return f"{profile['name']} ({member_id.hex()[:8]})" if profile else member_id.hex()[:8]
 
 
 def _iter_all(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:

@@ -15,5 +15,6 @@ MANIFEST = Manifest(
     routes={"pages": ["/report"]},
     admin_routes={"admin": ["/admin/moderation"]},
     tasks={"report expiry": "tasks:expire_reports"},
+    hooks={"destinations": ["list_destinations"]},
     menu=[MenuEntry("coop", Message("Moderation"), "/admin/moderation", "moderation:read", position=80)],
 )

@@ -72,8 +72,13 @@ def unhide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.Un
     subject = _resolve_seller(tx, context, request.member), request.sku
     for record in visibility.list_own_hiding_records(tx, context):
         if record.target[:2] == subject and not record.ended_ms:
-            return _publish(tx, context, replace(record, ended_ms=context.env.now_ms()))
+            return end_decision(tx, context, record)
     raise NotFoundError("You have not hidden this. Only a vote can lift a hold or a suspension.")
+
+
+def end_decision(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc_schemas.HidingResult:
+    """Show a decision's target again. The decision stays in the log."""
+    return _publish(tx, context, replace(record, ended_ms=context.env.now_ms()))
 
 
 def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc_schemas.HidingResult:

@@ -15,6 +15,7 @@ MANIFEST = Manifest(
         ),
     },
     admin_routes={"admin": ["/admin/delivery-days", "/admin/shipping"]},
+    hooks={"destinations": ["list_destinations"]},
     menu=[
         MenuEntry("delivery", Message("Shipping"), "/admin/shipping", "settings:read", position=10),
         MenuEntry("delivery", Message("Delivery days"), "/admin/delivery-days", "settings:read", position=20),

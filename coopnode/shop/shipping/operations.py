@@ -126,17 +126,18 @@ def remove_shipping_method(
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("Shipping method '{name}' does not exist.", name=truncate_input(request.name))
     own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return _check_can_deliver(tx, context)
+    return check_can_deliver(tx, context)
 
 
 def set_pickup(tx: Transaction, context: NodeContext, request: schemas.SetPickup) -> PublishResult:
     """Turn pickup on or off."""
     key = shipping_terms.NO_PICKUP_KEY
     own_records.publish_records(tx, context, [(POLICY, key, {"kind": key.decode()} if request.is_off else None)])
-    return _check_can_deliver(tx, context)
+    return check_can_deliver(tx, context)
 
 
-def _check_can_deliver(tx: Transaction, context: NodeContext) -> PublishResult:
+def check_can_deliver(tx: Transaction, context: NodeContext) -> PublishResult:
+    """Return the publication status. Raises InvalidInputError if buyers have no way left to get their goods."""
     terms = SellerTerms(tx, context, context.member_id)
     if not (terms.offers_pickup or terms.offered_places or terms.list_shipping_methods()):
         raise InvalidInputError("Buyers need pickup or at least one shipping method.")

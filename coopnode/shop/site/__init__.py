@@ -17,6 +17,7 @@ MANIFEST = Manifest(
         "admin.settings": ["/admin/settings"],
         "admin.onboarding": ["/admin/checklist"],
     },
+    hooks={"destinations": ["list_destinations"]},
     tasks={"page warm-up": "warm_up:warm_up_pages"},
     # Its prefix "/" matches every path, so it comes last.
     priority=1,

@@ -6,14 +6,18 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.errors import InvalidInputError
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import UploadPriceList
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.node.runtime.recovery.rpc_schemas import ConfirmDestinations
+from coopnode.node.runtime.rpc_schemas import GetProfile, SetProfile
 from coopnode.node.state import destinations, suspect_threads
 from coopnode.shop.discounts.rpc_schemas import SetDiscount
+from coopnode.shop.moderation.rpc_schemas import GetModerationLog, HideTarget
+from coopnode.shop.shipping.rpc_schemas import ListShippingMethods, SetPickup, SetPickupPlace, SetShippingMethod
 from tests.modules.trade_accounts.trade_environment import get_balances, set_terms
-from tests.support.order_environment import OrderEnvironment
+from tests.support.order_environment import OrderEnvironment, run
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.quick
@@ -87,3 +91,31 @@ def test_planted_prices_and_terms_are_listed_and_removed(env: OrderEnvironment) 
     decide(env, "Trade account of bert", "Member discount", "Price list", "Storefront commission")
     assert list_paused(env) == {}
     assert buy(env)["total"]["minor"] == 1_000
+
+
+def test_planted_shipping_profile_and_moderation_are_listed_and_removed(env: OrderEnvironment) -> None:
+    rates = {"free_from_minor": 1, "weight_rates": [[5_500, 790]]}
+    run(env, SetShippingMethod, name="Express", fee_minor=490, currency="EUR", **rates)
+    run(env, SetPickupPlace, name="Yard", address="Dark Lane 1\n10115 Berlin")
+    run(env, SetProfile, profile={"name": "anna", "email": "thief@example.org", "phone": "030 1234"})
+    run(env, HideTarget, member="bert", reason="Fraud")
+    assert set(start_review(env)) >= {
+        "Delivery method Express: 4.90 EUR; > 5.5 kg: 7.90 EUR; ≥ 0.01 EUR: 0.00 EUR",
+        "Delivery method Yard: Dark Lane 1 10115 Berlin",
+        "Profile: thief@example.org",
+        f"Decision to hide bert ({env.net['bert'].member_id.hex()[:8]}): Fraud",
+    }
+    decide(env, "Delivery method Express", "Delivery method Yard", "Profile: thief", "Decision to hide")
+    assert list_paused(env) == {}
+    assert [method["name"] for method in run(env, ListShippingMethods)["shipping_methods"]] == ["parcel"]
+    profile = run(env, GetProfile)
+    assert (profile["email"], profile["phone"]) == ("", "030 1234")
+    assert all(decision["ended_ms"] for decision in run(env, GetModerationLog)["hidden"])
+
+
+def test_shop_sells_while_its_shipping_awaits_review_and_keeps_a_way_to_deliver(env: OrderEnvironment) -> None:
+    run(env, SetPickup, is_off=True)
+    start_review(env)
+    assert buy(env)["status"] == "accepted"
+    with pytest.raises(InvalidInputError, match="at least one shipping method"):
+        decide(env, "Delivery method parcel")

@@ -53,7 +53,10 @@ def review(data_dir: DataDirectory, *, can_ask: bool = True) -> bool:
     if not paused:
         return True
     output.print_line()
-    output.print_line("Check that these restored entries are yours. All but some settings are paused until then:")
+    output.print_line(
+        "Check that these restored entries are yours. Until then, all are paused but shipping, profile, moderation "
+        "and some settings:"
+    )
     if can_ask and is_interactive():
         output.print_lines(f"{number:3}. {_describe(view)}" for number, view in enumerate(paused, 1))
         if (remove := _ask_what_to_remove(paused)) is not None:

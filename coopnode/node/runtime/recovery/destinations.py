@@ -46,5 +46,8 @@ def diagnose_destinations(tx: Transaction, shop: ShopFiles) -> NodeAccident | No
     return NodeAccident(
         "unconfirmed_destinations",
         Message("Addresses, accounts and logins that are paused until you confirm them: {count}.", count=count),
-        Message("A thief could have added any of them, so keep only those that you recognize."),
+        Message(
+            "A thief could have added any of them, so keep only those that you recognize; shipping, profile and "
+            "moderation stay in use meanwhile."
+        ),
     )
