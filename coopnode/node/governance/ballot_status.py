@@ -77,11 +77,20 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
     is_running = state in ("notice", "open")
     stage, text = _describe_delivery(ballot, context.require_state(), governance.get_member_name, is_open=is_running)
-    if state == "notice" and poll is not None and poll.secret is not None:
-        text += " " + _("An amendment or nomination during the discussion would void it, so check back.")
-    elif state == "notice":
-        text += " " + _("An amendment during the discussion would void it, so check back.")
+    if state == "notice" and poll is not None:
+        text += " " + _describe_early_risk(poll)
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
+
+
+def _describe_early_risk(poll: PollState) -> str:
+    """Say what can still void a ballot that was cast during the discussion."""
+    if poll.effect["kind"] != "elect":
+        return _("An amendment during the discussion would void it, so check back.")
+    if poll.secret is not None:
+        return _("An amendment or nomination during the discussion would void it, so check back.")
+    return _(
+        "An amendment would void it, and so would a nomination if your node stays off: check back or give a proxy."
+    )
 
 
 def describe_unanswered_nominations(tx: Transaction, context: NodeContext, poll: PollState) -> Message | None:

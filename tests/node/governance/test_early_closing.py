@@ -223,6 +223,23 @@ def test_early_ballot_outlasts_a_nomination(coop: InMemoryCoop, method: str, cho
     assert ballot["choice"] == {"approval": [2], "ranked": [2, 0], "score": [2, 0, 5]}[method]
 
 
+def test_voter_who_goes_away_is_warned_of_nominations_and_keeps_a_vote_by_proxy(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES, "dora")
+    poll = open_election(net, secret=False, method="approval")
+    cast_ballots(net, poll, bert="anna")
+    assert "nomination if your node stays off: check back or give a proxy" in get_own_ballot(net, "bert", poll)["text"]
+    net.run_operation("bert", rpc(GiveProxy), holder="anna", duration_ms=30 * DAY_MS)
+    advance_time(net, 3)
+    net.stop("bert")
+    net.run_operation("cora", rpc(NominateCandidate), proposal=poll, candidate="cora")
+    advance_time(net, 10)
+    cast_ballots(net, poll, anna="anna", cora="cora", dora="anna")
+    net.clock.tick(minutes=22 * 24 * 60)
+    advance_time(net, 30)
+    assert get_state(net, poll) == "enacted"
+    assert get_poll(net, poll)["tally"]["voters"] == 4
+
+
 def test_secret_ballot_that_a_nomination_voids_is_shown_as_void(net: InMemoryCoop) -> None:
     coop = net
     coop.create_coop(*NAMES, "dora", "emil")
