@@ -24,9 +24,6 @@ def sell_together(coop: Coop) -> None:
     seller = coop.rng.choice(others)
     model = CollectingModel(collector.name, seller.name)
     check = partial(coop.clock.retry, partial(checks.check_collecting, coop, model))
-    month = _get_month(coop, ahead_ms=DAY_MS)
-    if month != _get_month(coop):  # so that everything is on one statement
-        coop.clock.jump(DAY_MS)
     _grant_license(coop, model)
     first = _check_out(coop, model)
     second = _check_out(coop, model)
@@ -52,7 +49,7 @@ def sell_together(coop: Coop) -> None:
     model.passed_on_minor += REMITTANCE_MINOR
     check()
     _issue_invoices(coop, model)
-    _settle(coop, model, month)
+    _settle(coop, model)
     check()
 
 
@@ -97,8 +94,9 @@ def _issue_invoices(coop: Coop, model: CollectingModel) -> None:
             order.numbers = trade.get_numbers(seller.call("order.show", order=order_id, side="seller"))
 
 
-def _settle(coop: Coop, model: CollectingModel, month: str) -> None:
+def _settle(coop: Coop, model: CollectingModel) -> None:
     treasurer = votes.elect(coop, "treasurer")
+    month = _get_month(coop)  # The first treasurer's first statement has all that was collected before.
     while _get_month(coop) == month:
         coop.clock.jump(7 * DAY_MS)
     coop.clock.retry(partial(checks.check_statements, coop, model, month))
@@ -109,8 +107,8 @@ def _settle(coop: Coop, model: CollectingModel, month: str) -> None:
     coop.clock.retry(partial(checks.check_statements, coop, model, month))
 
 
-def _get_month(coop: Coop, ahead_ms: int = 0) -> str:
-    return time.strftime("%Y-%m", time.gmtime((coop.clock.now_ms() + ahead_ms) / 1_000))
+def _get_month(coop: Coop) -> str:
+    return time.strftime("%Y-%m", time.gmtime(coop.clock.now_ms() / 1_000))
 
 
 def _format_amount(minor: int) -> str:

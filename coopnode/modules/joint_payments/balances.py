@@ -15,6 +15,7 @@ from coopnode.protocol.treasury.journal import JournalEntry
 from coopnode.protocol.treasury.statements import SETTLEMENT_KINDS
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.billing_statements import load_statements
+from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.funding import fund_statements
 from coopnode.shop.treasury.totals import AccountingPeriod
 
@@ -44,7 +45,11 @@ class CollectingBalances:
         """Return what is collected and has not reached the seller; negative if they owe refunds to the collector."""
         by_month = self.sum_by_month(account)
         last_month = self._last_settled_months.get((account.seller, account.currency), 0) if by_month else 0
-        billed = [minor for month, minor in by_month.items() if month <= last_month]
+        billed = [
+            minor
+            for month, minor in by_month.items()
+            if month <= last_month and self._books.get_due_month(month, account.currency) <= last_month
+        ]
         recent_minor = sum(by_month.values()) - sum(billed)
         if not any(billed):
             return recent_minor
@@ -95,9 +100,13 @@ class CollectingBalances:
         return (max(unpaid_minor, outstanding_minor) if unpaid_minor else outstanding_minor) + unreported_minor
 
     @cached_property
+    def _books(self) -> CoopBooks:
+        return CoopBooks(self._tx, self._context)
+
+    @cached_property
     def _settlements(self) -> list[JournalEntry]:
         """The payments on statements, by month."""
-        entries = reports.load_journal(self._tx, self._context).valid_entries
+        entries = self._books.journal.valid_entries
         return sorted((entry for entry in entries if entry.kind in SETTLEMENT_KINDS), key=lambda entry: entry.month)
 
     @cached_property

@@ -143,7 +143,7 @@ def build_statement_report(
     catalog = CatalogReader(tx, context)
     rows = _build_statement_views(run, load_funding(tx, context, period, run), catalog)
     shown = {row.currency: row for row in rows if row.member == member_id.hex()}
-    items = _list_items(tx, context, run, period, member_id)
+    items = _list_items(tx, context, books, run, period, member_id)
     for share in books.list_rebate_shares(period, member_id):
         items[share.currency].append(("rebates", -sum_postings([share], Account.MEMBERS), None, share.sent_ms, ""))
     # Items that cancel out, or that the other side has yet to confirm, leave no balance in the co-op's books.
@@ -263,30 +263,44 @@ _Item = tuple[str, int, bytes | None, int | None, str]
 """(section, amount owed to the member, counterparty, time, order number)"""
 
 
-def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPeriod, currency: str) -> Iterator[_Item]:
-    for _key, sale in tx.table(TreasurySaleTable).list_by_period(period.first, period.last, currency):
-        if sale.seller == context.member_id:
-            details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
-            if sale.for_guest:
+def _iter_own_items(
+    tx: Transaction, context: NodeContext, books: CoopBooks, period: AccountingPeriod, currency: str
+) -> Iterator[_Item]:
+    first = books.include_carried_months(period).first
+    for _key, sale in tx.table(TreasurySaleTable).list_by_period(first, period.last, currency):
+        month = to_month(sale.at_ms)
+        is_seller = sale.seller == context.member_id
+        if sale.for_guest and period.contains(books.get_due_month(month, currency)):
+            if is_seller:
                 yield "collected", sale.statement_minor, sale.buyer, sale.at_ms, sale.order_number
             else:
+                yield "collected_for_others", -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
+        if not period.contains(month):
+            continue
+        if is_seller:
+            details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
+            if not sale.for_guest:
                 yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details
             yield "fees", -sale.fee_minor, *details
-        elif sale.for_guest:
-            yield "collected_for_others", -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
-        else:
+        elif not sale.for_guest:
             section = "commissions_owed" if sale.is_commission else "purchases"
             yield section, -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
 
 
 def _list_items(
-    tx: Transaction, context: NodeContext, run: StatementRun, period: AccountingPeriod, member_id: bytes
+    tx: Transaction,
+    context: NodeContext,
+    books: CoopBooks,
+    run: StatementRun,
+    period: AccountingPeriod,
+    member_id: bytes,
 ) -> defaultdict[str, list[_Item]]:
     """Return a member's trade and fees by currency. Of another member, only the totals per partner are known."""
     items = defaultdict[str, list[_Item]](list)
     if member_id == context.member_id:
-        for currency in tx.table(TreasurySaleTable).list_currencies(period.first, period.last):
-            items[currency] += _iter_own_items(tx, context, period, currency)
+        first = books.include_carried_months(period).first
+        for currency in tx.table(TreasurySaleTable).list_currencies(first, period.last):
+            items[currency] += _iter_own_items(tx, context, books, period, currency)
         return items
     for line in run.lines:
         if line.seller == member_id:

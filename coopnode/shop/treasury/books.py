@@ -21,6 +21,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import to_month
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import FeeAccrual
+from coopnode.protocol.treasury.sales_reports import NOT_BILLED
 from coopnode.protocol.treasury.statements import (
     MemberStatement,
     StatementDiscrepancy,
@@ -93,6 +94,37 @@ class CoopBooks(JournalBooks):
             lines = [line for line in run.lines if line.month == month]
             discrepancies = [trade for trade in run.discrepancies if trade.month == month]
             yield self._build_run(AccountingPeriod(month, month), lines, discrepancies)
+
+    def get_due_month(self, month: int, currency: str) -> int:
+        """Return which statement (YYYYMM) bills the money that members collected for each other in a month.
+
+        Without a treasurer they pay each other directly, which is credited in a later month. So the next treasurer
+        bills the months that no predecessor has begun to settle as one. See protocol/spec/collecting.md, section 3.
+        """
+        for start_ms in self._vacancy_ends_ms:
+            is_begun = self._first_payments_ms.get((month, currency), start_ms) < start_ms
+            if not is_begun:
+                month = max(month, to_month(start_ms))
+        return month
+
+    def include_carried_months(self, months: AccountingPeriod) -> AccountingPeriod:
+        """Return a period that also has the earlier months whose collected money can be due in *months*."""
+        has_new_treasurer = any(months.contains(to_month(start_ms)) for start_ms in self._vacancy_ends_ms)
+        return AccountingPeriod(0, months.last) if has_new_treasurer else months
+
+    @cached_property
+    def _vacancy_ends_ms(self) -> list[int]:
+        """When treasurers took office while nobody held it, oldest first."""
+        terms_by_member = reports.get_treasurer_terms(self._tx, self._context.require_coop())
+        terms = sorted(term for terms in terms_by_member.values() for term in terms)
+        return [start_ms for start_ms, _end_ms in terms if not any(first < start_ms <= last for first, last in terms)]
+
+    @cached_property
+    def _first_payments_ms(self) -> dict[tuple[int, str], int]:
+        """When money was first passed on, by statement month and currency. A reversal must not move debts."""
+        payments = (entry for entry in self.journal.entries if entry.kind in journal.PASS_THROUGH_KINDS)
+        newest_first = sorted(payments, key=lambda entry: -entry.at_ms)
+        return {(entry.accounting_month, entry.currency): entry.at_ms for entry in newest_first}
 
     def _build_run(
         self, months: AccountingPeriod, lines: list[StatementLine], discrepancies: list[StatementDiscrepancy]
@@ -221,10 +253,26 @@ class CoopBooks(JournalBooks):
     def _match_reports(self, months: AccountingPeriod) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
         """Return the trade that both sides have published, so that it is the same on every node, and the rest."""
         trades = TradeSnapshot(self._tx, self._context.require_coop()).apply_audits()
-        disputed = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, months.first))]
-        since_dispute = AccountingPeriod(min([months.first, *disputed]), months.last)
-        lines, discrepancies = match_reports(trades.get_accounts(self._limit_months(since_dispute)), months.first)
-        return [line for line in lines if _CURRENCY.fullmatch(line.currency)], discrepancies
+        first = self.include_carried_months(months).first
+        disputed = [trade[0] for trade in trades.list_disputed_trades(AccountingPeriod(0, first))]
+        since_dispute = AccountingPeriod(min([first, *disputed]), months.last)
+        reported, discrepancies = match_reports(trades.get_accounts(self._limit_months(since_dispute)), first)
+        lines = (part for line in reported if _CURRENCY.fullmatch(line.currency) for part in self._split_line(line))
+        return (
+            [line for line in lines if months.contains(line.month)],
+            [trade for trade in discrepancies if months.contains(trade.month)],
+        )
+
+    def _split_line(self, line: StatementLine) -> list[StatementLine]:
+        """Return a line, with its collected money apart if that is due in a later month."""
+        due_month = line.month if line.collected == NOT_BILLED else self.get_due_month(line.month, line.currency)
+        if due_month == line.month:
+            return [line]
+        parts = (
+            replace(line, billed=line.sold, collected=NOT_BILLED),
+            replace(line, month=due_month, billed=line.collected),
+        )
+        return [part for part in parts if part.billed != NOT_BILLED]
 
     def _iter_trade(self, months: AccountingPeriod, lines: list[StatementLine]) -> Iterator[LedgerEntry]:
         """Yield the entries of some months' centrally billed trade, given those months' lines."""
