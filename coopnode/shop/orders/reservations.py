@@ -298,10 +298,30 @@ def sync_order_stock(
     if edits:
         stock_ledger.queue_edits(tx, context, edits)
         context.publish(tx)
-    reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
+    milli_by_sku = _get_reservable_quantities(tx, context, terms, thread_id, order) if expires_at_ms else sold
+    reservations = _build_rows(milli_by_sku, expires_at_ms)
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def _get_reservable_quantities(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
+) -> Mapping[str, int]:
+    """Return what an order may reserve per SKU, in thousandths.
+
+    A guest's order that is answered late is quoted in full even if goods have run short. It must not claim those
+    that earlier orders hold. What a person has promised is reserved in full, and no reservation shrinks.
+    """
+    quantities = dict(_get_quoted_quantities(order))
+    if not is_guest_party(order.buyer) or "offer" in (order.quote or {}) or is_entered_by_seller(order):
+        return quantities
+    for sku, quoted_milli in quantities.items():
+        available = get_available_quantity(tx, context, terms, sku, thread_id)
+        if available is not None and available * 1_000 < quoted_milli:
+            own_milli = _get_own_reservation_milli(tx, context, thread_id, sku)
+            quantities[sku] = min(quoted_milli, max(own_milli, int(available * 1_000)))
+    return quantities
 
 
 def _write_off_missing(

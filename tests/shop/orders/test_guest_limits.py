@@ -509,3 +509,26 @@ def test_shortage_at_an_absent_seller_needs_no_answer_from_the_guest(env: OrderE
     assert total is not None
     assert f"Amount due: €{total.minor / 100:.2f}" in email
     assert get_available(env) == 0
+
+
+@pytest.mark.parametrize(("stock_percent", "quantity"), [(50, 1), (100, 1), (100, 3)])
+def test_short_order_holds_no_goods_of_an_earlier_one(env: OrderEnvironment, stock_percent: int, quantity: int) -> None:
+    seller = env.net["anna"].context
+    seller.config = replace(seller.config, auto_accept_orders=False)
+    env.net.run_operation("anna", rpc(SetGuestLimits), stock_percent=stock_percent)
+    env.net.run_operation("anna", rpc(SetStock), sku="ten", quantity_milli=1_000)
+    earlier = env.buy(("ten", 1))
+    env.send_event("anna", earlier, "confirm_payment")
+    env.net.offline.add("anna")
+    items = (("flour", 1), ("ten", quantity))
+    draft = checkout.SellerOrderDraft(seller.member_id, items, PriceLimit(10**9, "EUR", "pick-up"))
+    customer = {"name": "x", "email": "x@example.org"}
+    env.post.execute("bert", lambda tx, context: checkout.check_out(tx, context, next(_TOKENS), [draft], customer, {}))
+    pass_days(env, 0.5)
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+
+    act(env, earlier, "accept")
+
+    assert (view(env, earlier)["status"], get_available(env)) == ("accepted", 0)
