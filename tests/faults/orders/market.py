@@ -12,9 +12,10 @@ import tempfile
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from functools import cache
 from pathlib import Path
 from typing import Any
+
+import pytest
 
 from coopnode.common import config
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -37,12 +38,13 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, SubmitOrderAction
 from coopnode.shop.orders.tables.orders import OrderTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.members import FakeClock, InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 
 SHOP_NAMES = ("anna", "bert", "cora", "dora")
 INITIAL_STOCK = {"last": 2, "some": 12}
 """Initial quantity of each SKU in each shop."""
+LISTING = {"price_minor": 100, "currency": "EUR", "tax_bp": 700}
 MANUAL_ACCEPT_SHOP = "bert"
 """The shop whose operator accepts orders manually."""
 MAX_SETTLE_ROUNDS = 6
@@ -55,19 +57,24 @@ class MarketInvariantError(AssertionError):
     """An invariant of the market is violated."""
 
 
-@cache
-def _create_template(shop_count: int) -> tuple[Path, FakeClock]:
-    """Create a co-op with the given number of shops, cached for all markets in this process."""
+_templates: dict[tuple[int, bool], tuple[Path, FakeClock]] = {}
+"""The co-ops that all markets in this process copy, by the arguments of `_create_template`."""
+
+
+def _create_template(shop_count: int, has_central_billing: bool) -> tuple[Path, FakeClock]:
+    """Create a co-op with the given number of shops."""
     path = Path(tempfile.mkdtemp(prefix="market-", dir=TEMP_ROOT))
     net = InMemoryCoop(path)
     names = SHOP_NAMES[:shop_count]
-    net.create_coop(*names)
+    with pytest.MonkeyPatch.context() as patch:
+        set_initial_policy(patch, {"central_billing": "yes"} if has_central_billing else {})
+        net.create_coop(*names)
     FakeTransport(net).publish_contacts()
     for name in names:
         if name != names[1]:  # so that only the stock check prevents overselling
             net.run_operation(name, rpc(SetGuestLimits), stock_percent=100)
         for sku, quantity in INITIAL_STOCK.items():
-            listing = {"title": sku, "price_minor": 100, "currency": "EUR", "tax_bp": 700}
+            listing = LISTING | {"title": sku}
             net.run_operation(name, rpc(AddListing), sku=sku, listing=listing, quantity_milli=quantity * 1_000)
     net.close()
     if MANUAL_ACCEPT_SHOP in names:
@@ -78,9 +85,9 @@ def _create_template(shop_count: int) -> tuple[Path, FakeClock]:
 
 def remove_templates() -> None:
     """Delete the cached co-op templates."""
-    for number in range(2, len(SHOP_NAMES) + 1):
-        shutil.rmtree(_create_template(number)[0])
-    _create_template.cache_clear()
+    for path, _clock in _templates.values():
+        shutil.rmtree(path)
+    _templates.clear()
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +104,7 @@ class SimulatedMarket:
     """Two to four shops. Action methods are simulation steps; `check` and `settle` verify invariants."""
 
     shop_count: int
+    has_central_billing: bool = False
     path: Path = field(default_factory=lambda: Path(tempfile.mkdtemp(prefix="market-", dir=TEMP_ROOT)))
     orders: list[PlacedOrder] = field(default_factory=list)
     event_counts: Counter[str] = field(default_factory=Counter)
@@ -113,7 +121,10 @@ class SimulatedMarket:
     """
 
     def __post_init__(self) -> None:
-        template, clock = _create_template(self.shop_count)
+        key = self.shop_count, self.has_central_billing
+        if key not in _templates:
+            _templates[key] = _create_template(*key)
+        template, clock = _templates[key]
         shutil.copytree(template, self.path, dirs_exist_ok=True)
         self.names = SHOP_NAMES[: self.shop_count]
         self.net = InMemoryCoop(self.path, replace(clock))
@@ -142,16 +153,23 @@ class SimulatedMarket:
 
     def buy(self, buyer: str, seller: str, sku: str, quantity: int, *, agrees: bool, is_guest: bool) -> None:
         """Request a quote from a shop. Only a guest can buy from the shop that hosts them."""
-        seller_id = self.net[seller].member_id
         price_limit = PriceLimit(quantity * 100, "EUR") if agrees else None
+        if buyer != seller or is_guest:
+            self.request_quote(buyer, seller, [(sku, quantity)], price_limit, is_guest=is_guest)
 
-        def request_quote(tx: Transaction, context: NodeContext) -> bytes:
+    def request_quote(
+        self, buyer: str, seller: str, items: list[tuple[str, int]], price_limit: PriceLimit | None, *, is_guest: bool
+    ) -> PlacedOrder | None:
+        """Start an order for (SKU, quantity) items and return it, or None if the buyer's node refuses."""
+        seller_id = self.net[seller].member_id
+
+        def send_request(tx: Transaction, context: NodeContext) -> bytes:
             box = MessageBox(tx, context)
             seat = order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
             return order_buyer.request_quote(
                 box,
                 seller_id,
-                [(sku, quantity)],
+                items,
                 {},
                 {"name": "B"},
                 context.env.random_bytes(16),
@@ -159,11 +177,11 @@ class SimulatedMarket:
                 price_limit=price_limit,
             )
 
-        if buyer == seller and not is_guest:
-            return
-        thread_id = self._try_action(buyer, request_quote)
-        if thread_id is not None:
-            self.orders.append(PlacedOrder(thread_id, buyer, seller))
+        thread_id = self.try_action(buyer, send_request)
+        if thread_id is None:
+            return None
+        self.orders.append(PlacedOrder(thread_id, buyer, seller))
+        return self.orders[-1]
 
     def send_event(self, number: int, side: OrderSide, kind: OrderEventKind, *, whole: bool) -> None:
         """Send an order event from one side, whether or not the order's state allows it."""
@@ -191,7 +209,7 @@ class SimulatedMarket:
             ):
                 fields = {}
         name = placed.buyer if side is OrderSide.BUYER else placed.seller
-        self._try_action(
+        self.try_action(
             name,
             rpc(SubmitOrderAction),
             order=placed.thread_id.hex(),
@@ -225,11 +243,11 @@ class SimulatedMarket:
         if context.publisher.phase is not PublisherPhase.READY or self.is_recovering(name):
             return
         new_quantity = self.get_stock(name)[sku] + quantity
-        if self._try_action(name, rpc(SetStock), sku=sku, quantity_milli=new_quantity * 1_000) is not None:
+        if self.try_action(name, rpc(SetStock), sku=sku, quantity_milli=new_quantity * 1_000) is not None:
             self.physical[name, sku] += quantity
             self.supply[name, sku] += quantity
 
-    def _try_action(self, name: str, action: Callable[..., Any], /, **arguments: Any) -> Any:
+    def try_action(self, name: str, action: Callable[..., Any], /, **arguments: Any) -> Any:
         """Run an action on a node and return its result, or None if the node rejects it."""
         try:
             return self.net.run_operation(name, action, **arguments)
