@@ -87,7 +87,7 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         yield Message(
             "Advance payments without tax: {names}. Choose in the invoice settings when their tax is due.", names=names
         )
-    table = SellerTerms(tx, context, context.member_id).tax_table
+    table = SellerTerms(tx, context, context.member_id).saved_tax_table
     has_gaps = cache(table.has_local_gaps)
     sales = (entry for entry in period.select(books.entries) if entry.is_sale and entry.tax_minor)
     if numbers := sorted({entry.order for entry in sales if len(entry.named_taxes) == 1 and has_gaps(entry.place)}):

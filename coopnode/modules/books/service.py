@@ -50,7 +50,7 @@ class ShopBooks:
         self._write_offs = write_offs.load_write_offs(tx)
         settings = load_invoice_settings(tx)
         self._tax_status = TaxStatusHistory(tx, settings)
-        self._tax_table = SellerTerms(tx, context, context.member_id).tax_table
+        self._tax_table = SellerTerms(tx, context, context.member_id).saved_tax_table
         self.read_ms = context.env.now_ms()
         self.country = get_issuer(tx, context, settings).country
         self._advance_rules = adjustments.AdvanceRules.from_setting(self._zone, self.country, settings.advance_tax)

@@ -171,7 +171,7 @@ def add_exemption(tx: Transaction, context: NodeContext, request: schemas.AddTax
     account = find_customer(tx, context, request.customer)
     if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         raise InvalidInputError("Approve or decline the application first.")
-    table = SellerTerms(tx, context, context.member_id).tax_table
+    table = SellerTerms(tx, context, context.member_id).saved_tax_table
     _, until_ms = parse_period_ms("", request.last_day, context.config.zone, table.now_ms)
     new = parse_exemption(table, TaxExemption(request.place, request.tax, request.certificate, until_ms))
     kept = [old for old in accounts.load_exemptions(tx, account) if not new.covers(old.place, old.tax)]

@@ -363,7 +363,7 @@ def _estimate_seller(
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),
             tax_depends_on=() if exemption_reason else tuple(tax_fields),
-            has_unknown_tax=expects_hold(tx, context, seller_terms, quoted.lines),
+            has_unknown_tax=expects_hold(seller_terms, quoted.lines),
             exemption_reason=exemption_reason,
         )
 

@@ -87,11 +87,11 @@ class SellerTerms:
 
     @cached_property
     def charges_no_tax(self) -> bool:
-        """Whether the shop is exempt, so that a rate which a product still has must not apply."""
-        if not self.is_own:
+        """Whether the shop is exempt, so that the rates which its products and its table still have must not apply."""
+        settings = self._tx.meta.get(INVOICE_SETTINGS_KEY) if self.is_own else None
+        if settings is None:  # Also our own after a recovery that has brought back only the catalog.
             return self.has_published_exemption
-        settings = self._tx.meta.get(INVOICE_SETTINGS_KEY)
-        return bool(settings and msgspec.json.decode(settings).get("exemption_reason"))
+        return bool(msgspec.json.decode(settings).get("exemption_reason"))
 
     @property
     def has_published_exemption(self) -> bool:
@@ -259,7 +259,12 @@ class SellerTerms:
 
     @cached_property
     def tax_table(self) -> TaxTable:
-        """The seller's tax rates by destination."""
+        """The tax rates by destination that the seller charges, which are none while they are exempt."""
+        return TaxTable((), self.tax_origin, self.now_ms) if self.charges_no_tax else self.saved_tax_table
+
+    @cached_property
+    def saved_tax_table(self) -> TaxTable:
+        """All rates that the seller has entered, for editing them and for the records of earlier sales."""
         read_page = partial(self._read_value, records.LOCAL_TAX)
         return TaxTable(self.list_policies(TAX_RATE_KIND), self.tax_origin, self.now_ms, read_page)
 

@@ -139,7 +139,7 @@ def _list_tax_registrations(tx: Transaction, context: NodeContext, invoice: Invo
     """Return the numbers for the taxes charged, and for the national ones, which HST and exports fall under."""
     countries = {tax.place[:2] for tax in invoice.itemized_taxes} | {invoice.seller.country}
     charged = {(tax.place, tax.name) for tax in invoice.itemized_taxes}
-    table = SellerTerms(tx, context, context.member_id).tax_table
+    table = SellerTerms(tx, context, context.member_id).saved_tax_table
     numbers: dict[str, str] = {}
     for place in sorted(countries | {place for place, _name in charged}):
         for rate in table.list_rates(place):

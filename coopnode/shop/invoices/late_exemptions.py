@@ -43,7 +43,7 @@ def apply_certificate(mailbox: MessageBox, thread_id: bytes, request: ExemptOrde
     before = load()
     _check_order(before)
     seller_automation.require_recovered(mailbox, thread_id)
-    changes = _list_changes(load_taxing_terms(mailbox.tx, mailbox.context).tax_table, before, request)
+    changes = _list_changes(load_taxing_terms(mailbox.tx, mailbox.context).saved_tax_table, before, request)
     reason = changes[0]["tax"]["exemption_reason"]
     while open_invoices := _list_open_invoices(order := load()):
         fields = issuing.build_full_credit_note(order, open_invoices[0].number) | {"text": reason}

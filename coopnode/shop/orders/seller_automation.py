@@ -137,7 +137,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
             or delivery_days.has_place(mailbox.tx, context, thread_id, order)
         )
     ):
-        if _is_only_commented(mailbox.tx, thread_id, order) and not _awaits_tax(mailbox.tx, terms, order):
+        if _is_only_commented(mailbox.tx, thread_id, order) and not _awaits_tax(terms, order):
             return False
         if refusal:
             reject_order(mailbox, order, refusal)
@@ -156,7 +156,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
     if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order, in_stock):
         reservations.clear_cooldown(mailbox.tx, order)
         delivery_days.take_place(mailbox.tx, thread_id, order)
-    if _awaits_tax(mailbox.tx, terms, order):
+    if _awaits_tax(terms, order):
         # The remaining steps must see this comment, or they would ask for payment. Sending it runs them again.
         return _explain_review(mailbox, order, automatic_texts.MISSING_TAX)
     if not has_credit:
@@ -299,8 +299,8 @@ def _is_taxed_by_table(order: OrderState) -> bool:
     return not (is_pickup_route(order) or is_group_buy_share(order))
 
 
-def _awaits_tax(tx: Transaction, terms: SellerTerms, order: OrderState) -> bool:
-    return _is_taxed_by_table(order) and lacks_tax(tx, terms, (line.quoted for line in order.lines))
+def _awaits_tax(terms: SellerTerms, order: OrderState) -> bool:
+    return _is_taxed_by_table(order) and lacks_tax(terms, (line.quoted for line in order.lines))
 
 
 def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> bool:
@@ -378,7 +378,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     # For the books, since the table can change.
     if tax_country := tax_exemptions.find_quote_tax_country(terms, order.request, loading.get_buyer_vat_id(tx, order)):
         body["tax_country"] = tax_country
-    if _is_taxed_by_table(order) and lacks_tax(tx, terms, draft.lines):
+    if _is_taxed_by_table(order) and lacks_tax(terms, draft.lines):
         body["lacks_tax"] = True
     body |= offers.build_date_fields(offer, draft) or delivery_days.build_quote_fields(
         tx, terms, order, draft.shipping_methods
@@ -501,9 +501,9 @@ def _can_honor_quote(
         available = _get_stock_limit(tx, context, terms, thread_id, order, line.quoted["sku"])
         if available is not None and available < line.ordered and not _outlasts_shortage(order):
             return False
-    if _awaits_tax(tx, terms, order):
+    if _awaits_tax(terms, order):
         retaxed = pricing.price_request(tx, context, terms, order, lambda _: None)
-        if not lacks_tax(tx, terms, retaxed.lines):
+        if not lacks_tax(terms, retaxed.lines):
             return False
     if offers.is_negotiated(order):
         return offers.claim_offer(tx, thread_id, order, context.env.now_ms())

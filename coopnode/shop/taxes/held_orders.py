@@ -15,7 +15,6 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.orders.quotes import is_physical
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.taxes.decision import follows_eu_rules
@@ -32,16 +31,14 @@ def describe_missing_deposit_rate(terms: SellerTerms) -> Message:
     )
 
 
-def lacks_tax(tx: Transaction, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
+def lacks_tax(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     """Return whether a line's tax is unknown, and cannot simply be stated on the invoice as part of its price."""
-    return _needs_rate(terms, lines) and not load_invoice_settings(tx).exemption_reason
+    return _needs_rate(terms, lines) and not terms.charges_no_tax
 
 
-def expects_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
+def expects_hold(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
     """Like `lacks_tax`, for any seller's part of a cart. Another member without rates may well be exempt."""
-    if terms.member_id == context.member_id:
-        return lacks_tax(tx, terms, lines)
-    return _needs_rate(terms, lines) and bool(terms.tax_table.places)
+    return lacks_tax(terms, lines) and (terms.is_own or bool(terms.tax_table.places))
 
 
 def _needs_rate(terms: SellerTerms, lines: Iterable[QuoteLine]) -> bool:
@@ -64,7 +61,7 @@ def explain_missing_tax(tx: Transaction, context: NodeContext, lines: Iterable[Q
     # A deposit has the SKU of its item, and is taxed like it.
     services = {line["sku"] for line in lines if line.get("fulfillment") == SERVICE}
     for line in lines:
-        if line["sku"] not in services and lacks_tax(tx, terms, [line]):
+        if line["sku"] not in services and lacks_tax(terms, [line]):
             if is_deposit(line):
                 return describe_missing_deposit_rate(terms)
             return Message(

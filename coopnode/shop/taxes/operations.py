@@ -39,7 +39,7 @@ MAX_CHECKED_PRODUCTS = 2_000
 
 def set_tax_rate(tx: Transaction, context: NodeContext, request: schemas.SetTaxRate) -> schemas.TaxTableStatus:
     """Add a row to the tax table for each of the request's postal codes."""
-    rates = load_taxing_terms(tx, context).tax_table.list_all_rates()
+    rates = load_taxing_terms(tx, context).saved_tax_table.list_all_rates()
     additions = editing.parse_rates(request, context.config.zone, context.env.now_ms())
     if request.replace is None and editing.is_plain([*rates, *additions], additions[0].country):
         status = _save(tx, context, editing.add_rates(rates, additions, can_replace=True))
@@ -59,7 +59,7 @@ def confirm_tax_rates(
     """Save the suggested rates that the seller has checked."""
     terms = load_taxing_terms(tx, context)
     country = terms.tax_origin.country
-    rates = terms.tax_table.list_all_rates()
+    rates = terms.saved_tax_table.list_all_rates()
     for rate in request.rates:
         try:
             if rate.destination == country and country not in REGIONAL_TAX_COUNTRIES:
@@ -75,7 +75,7 @@ def confirm_tax_rates(
 
 def import_tax_rates(tx: Transaction, context: NodeContext, request: schemas.ImportTaxRates) -> schemas.TaxTableStatus:
     """Add the rows of a file."""
-    rates = load_taxing_terms(tx, context).tax_table.list_all_rates()
+    rates = load_taxing_terms(tx, context).saved_tax_table.list_all_rates()
     try:
         additions = csv_import.read_rates(request, context.config.zone, context.env.now_ms())
         editing.check_local_rates(rates, additions)
@@ -88,7 +88,7 @@ def import_tax_rates(tx: Transaction, context: NodeContext, request: schemas.Imp
 
 def remove_tax_rate(tx: Transaction, context: NodeContext, request: schemas.RemoveTaxRate) -> schemas.TaxTableStatus:
     """Remove a row of the tax table, or all of a place."""
-    table = load_taxing_terms(tx, context).tax_table
+    table = load_taxing_terms(tx, context).saved_tax_table
     place = request.destination.strip().upper()
     with suppress(InvalidInputError):  # Version 0.3 accepted states that do not exist.
         place = format_place(*places.parse_place(place))
@@ -121,7 +121,7 @@ def list_tax_rates(tx: Transaction, context: NodeContext, request: schemas.ListT
     text = request.query.strip().casefold()
     rates = [
         rate
-        for rate in terms.tax_table.list_all_rates()
+        for rate in terms.saved_tax_table.list_all_rates()
         if text in f"{rate.place} {rate.postcodes} {rate.name}".casefold()
         or (rate.postcode and rate.covers_postcode(normalize_postcode(text)))
     ]
@@ -161,10 +161,12 @@ def _save(tx: Transaction, context: NodeContext, rates: Sequence[DestinationRate
 def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> schemas.TaxTableStatus:
     warnings = list(_iter_expiry_warnings(context, terms))
     home_bp = None
+    if terms.charges_no_tax and terms.saved_tax_table.places:
+        warnings.append(Message("Your invoice settings say that you charge no tax, so these rates do not apply."))
     if not follows_eu_rules(terms.tax_origin):
         default_bp = terms.get_default_tax({}).get("tax_bp")
         line: QuoteLine = {} if default_bp is None else {"tax_bp": default_bp}
-        situation = TaxSituation(terms.vat_options, terms.tax_table, {}, is_shipped=False, default_bp=default_bp)
+        situation = TaxSituation(terms.vat_options, terms.saved_tax_table, {}, is_shipped=False, default_bp=default_bp)
         home_bp = decide_tax(situation, line, {}).get("tax_bp")
         warnings += _iter_home_warnings(terms, default_bp)
         listings = _sample_listings(tx, context)
@@ -177,7 +179,7 @@ def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> sc
 
 
 def _iter_expiry_warnings(context: NodeContext, terms: SellerTerms) -> Iterator[Message]:
-    if rate := editing.find_lapsing_rate(terms.tax_table.list_all_rates(), terms.now_ms, EXPIRY_NOTICE_MS):
+    if rate := editing.find_lapsing_rate(terms.saved_tax_table.list_all_rates(), terms.now_ms, EXPIRY_NOTICE_MS):
         yield Message(
             "{rate} is valid only until {day}. Add the next rate, or remove this one afterward.",
             rate=editing.describe_rate(rate),
@@ -186,7 +188,7 @@ def _iter_expiry_warnings(context: NodeContext, terms: SellerTerms) -> Iterator[
 
 
 def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Iterator[Message]:
-    table = terms.tax_table
+    table = terms.saved_tax_table
     if table.origin.country in REGIONAL_TAX_COUNTRIES and not table.is_complete(table.origin.to_destination()):
         yield Message("Enter your shop's state and postal code in the invoice settings.")
     elif (home_bp := table.find_home_rate()) is not None and default_bp not in (None, home_bp):

@@ -56,6 +56,41 @@ def test_texas_zip_code_with_an_oklahoma_prefix_is_imported_and_taxed(texas: Ord
     assert {tax["name"]: tax["tax"]["minor"] for tax in order["taxes"]} == {"State": 688, "Texhoma Local": 110}
 
 
+@pytest.mark.parametrize(
+    ("country", "postcode", "destination", "where"),
+    [
+        ("US", "78701", "US-TX", "US 77002"),
+        ("CA", "V8W 1A1", "CA", "CA T2P 1J9"),
+        ("GB", "LS1 4AP", "GB", "GB EH1 1YZ"),
+        ("DE", "10115", "FR", "FR 75001"),
+    ],
+)
+def test_table_is_kept_but_not_applied_while_the_shop_is_exempt(
+    env: OrderEnvironment, country: str, postcode: str, destination: str, where: str
+) -> None:
+    move_shop(env, country, postcode)
+    run(env, SetTaxRate, destination=destination, percent="5", name="Tax")
+    taxed = charge(env, "drill", where)
+    assert taxed
+
+    run(env, SetInvoiceSettings, exemption_reason="Small business")
+    for method, total_minor in (("parcel", 11_000), ("pick-up", 10_000)):
+        order = buy(env, "drill", where, method)
+        assert (order["status"], order["total"]["minor"]) == ("accepted", total_minor)
+        env.send_event("anna", order["id"], "invoice")
+    status = run(env, SetTaxRate, destination="AT", percent="20")
+    assert "these rates do not apply" in str(status["warnings"])
+
+    run(env, SetInvoiceSettings, exemption_reason="")
+    assert charge(env, "drill", where) == taxed
+
+
+def test_exemption_outlasts_the_loss_of_the_invoice_settings(texas: OrderEnvironment) -> None:
+    run(texas, SetInvoiceSettings, exemption_reason="Small business")
+    texas.net["anna"].context.write(lambda tx: tx.meta.set(INVOICE_SETTINGS_KEY, None))
+    assert buy(texas, "drill", "US 77002")["total"]["minor"] == 11_000
+
+
 def test_default_rate_applies_only_in_the_own_state(env: OrderEnvironment) -> None:
     move_shop(env, "US", "78701")
     assert charge(env, "drill", "US 77002") is None
