@@ -116,6 +116,7 @@ async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
 ) -> None:
     """The repair overtakes a catch-up that has just rejected the ballot, and so must not count."""
     poll_id = await propose(cluster["anna"], "Open on Sundays?")
+    await wait_until(lambda: cluster["bert"].context.require_state().polls, "for the poll to reach bert")
     await cluster.stop("anna")
     shutil.rmtree(cluster.path / "image")
     shutil.copytree(cluster.path / "anna", cluster.path / "image")
@@ -188,6 +189,7 @@ async def test_member_who_was_as_outdated_as_the_teller_follows_the_true_minutes
 
 async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluster) -> None:
     decided = await propose(cluster["anna"], "Decided")
+    await wait_until(lambda: cluster["bert"].context.require_state().polls, "for the poll to reach bert")
     for name in ("anna", "bert"):
         await cluster[name].node.execute(CastBallot(proposal=decided, choice="yes"))
     await wait_until(lambda: cluster["bert"].context.require_state().outcomes, "for the count")
