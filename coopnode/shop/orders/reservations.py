@@ -44,6 +44,8 @@ from coopnode.shop.shipping import delivery_days
 
 RESERVATION_TTL_MS = 20 * 60 * 1000
 """How long a quote reserves its stock."""
+LATE_ANSWER_MS = 10 * 60 * 1000
+"""A first quote that takes longer shows that this node was off. Twice as long as clocks may differ."""
 RESERVATION_COOLDOWN_MS = 24 * 3600 * 1000
 """After a reservation expires, the same buyer must wait this long to reserve the SKU again."""
 GUEST_REQUESTER = b"guests"
@@ -305,6 +307,11 @@ def sync_order_stock(
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
 
 
+def is_guest_gone(order: OrderState, quoted_at_ms: int) -> bool:
+    """Return whether a guest checked out long before the first quote, and may see no question before their day."""
+    return is_guest_party(order.buyer) and quoted_at_ms - order.history[0].message.sent_at_ms > LATE_ANSWER_MS
+
+
 def _get_reservable_quantities(
     tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
 ) -> Mapping[str, int]:
@@ -314,7 +321,8 @@ def _get_reservable_quantities(
     that earlier orders hold. What a person has promised is reserved in full, and no reservation shrinks.
     """
     quantities = dict(_get_quoted_quantities(order))
-    if not is_guest_party(order.buyer) or "offer" in (order.quote or {}) or is_entered_by_seller(order):
+    quoted_at_ms = next(iter_events(order, OrderEventKind.QUOTE)).message.sent_at_ms
+    if not is_guest_gone(order, quoted_at_ms) or "offer" in (order.quote or {}) or is_entered_by_seller(order):
         return quantities
     for sku, quoted_milli in quantities.items():
         available = get_available_quantity(tx, context, terms, sku, thread_id)

@@ -64,8 +64,6 @@ from coopnode.shop.taxes.held_orders import lacks_tax, require_tax
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50
 """Keeps a buyer from using up the seller's messages for an order, which are needed to ship, cancel or expire it."""
-LATE_ANSWER_MS = 10 * 60 * 1000
-"""A first quote that takes longer shows that this node was off. Twice as long as clocks may differ."""
 
 
 def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -180,12 +178,7 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
 def _outlasts_shortage(order: OrderState) -> bool:
     """Return whether a placed order stands if goods run short, so that the seller decides what to supply."""
     first, *requotes = iter_events(order, OrderEventKind.QUOTE)
-    return offers.is_negotiated(order) or (not requotes and _is_guest_gone(order, first.message.sent_at_ms))
-
-
-def _is_guest_gone(order: OrderState, quoted_at_ms: int) -> bool:
-    """Return whether a guest checked out long before the first quote, and may see no question before their day."""
-    return is_guest_party(order.buyer) and quoted_at_ms - order.history[0].message.sent_at_ms > LATE_ANSWER_MS
+    return offers.is_negotiated(order) or (not requotes and reservations.is_guest_gone(order, first.message.sent_at_ms))
 
 
 def _may_have_planted_terms(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
@@ -345,7 +338,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             order,
             lambda sku: _get_stock_limit(tx, context, terms, thread_id, order, sku),
         )
-        if draft.lines and draft.unavailable and order.quote is None and _is_guest_gone(order, now_ms):
+        if draft.lines and draft.unavailable and order.quote is None and reservations.is_guest_gone(order, now_ms):
             # A changed quote would hold back the other goods. So it is ordered in full, and then reported as short.
             draft = pricing.price_request(tx, context, terms, order, lambda _sku: None)
     state = context.require_state()

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 import pytest
 
 from coopnode.protocol.orders.models import OrderState
-from coopnode.shop.orders import seller_automation
+from coopnode.shop.orders import reservations
 from tests.faults.orders.market import MarketInvariantError, remove_templates
 from tests.faults.orders.trading_week import TradingWeek
 
@@ -48,7 +48,7 @@ def test_idle_guests_are_served_and_confirmed_goods_are_billed(seeds: range) -> 
 
 
 def test_order_that_waits_for_an_absent_guest_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(seller_automation, "_is_guest_gone", lambda *_: False)
+    monkeypatch.setattr(reservations, "is_guest_gone", lambda *_: False)
     with pytest.raises(MarketInvariantError, match="no price has risen"):
         run_weeks(SEEDS)
 
