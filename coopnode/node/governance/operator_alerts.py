@@ -30,6 +30,7 @@ from coopnode.protocol.governance import effects, statements, versions
 from coopnode.protocol.governance.actions.poll_lifecycle import count_required_seconds
 from coopnode.protocol.governance.charter import EXPULSION
 from coopnode.protocol.governance.member_effects import get_open_appeals
+from coopnode.protocol.governance.scheduled_effects import get_fee_bp
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
@@ -330,7 +331,7 @@ def get_treasurer_warning(tx: Transaction, context: NodeContext) -> str | None:
         return None
     if remaining_ms > 0:
         return _("The treasurer's term ends on {moment}. Propose an election.", moment=format_datetime(until_ms))
-    if state.policy["fee_bp"] and get_terms(tx, context.require_coop(), TREASURER_OFFICE):
+    if get_fee_bp(state, context.env.now_ms()) and get_terms(tx, context.require_coop(), TREASURER_OFFICE):
         return _("The co-op has no treasurer, so nobody can record payments. Propose an election.")
     return None
 

@@ -6,10 +6,12 @@ import json
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.node.governance.members.rpc_schemas import GetTellers
 from coopnode.node.governance.rpc_schemas import GetMinutes, GetProposal, ListProposals
 from coopnode.node.runtime.rpc_schemas import GetStatus
+from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
@@ -97,6 +99,13 @@ def test_members_are_warned_until_they_have_a_treasurer_again(net: InMemoryCoop)
     assert "has no treasurer" in list_warnings()[0]
     open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
     assert list_warnings() == []
+
+
+def test_status_works_if_the_charter_states_no_fee(net: InMemoryCoop) -> None:
+    net.create_member("anna")
+    preset = replace(CHARTER_PRESETS["fast"], policy={})
+    net.run_operation("anna", lambda tx, context: context.create_coop(tx, "North", preset))
+    assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
 
 
 def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
