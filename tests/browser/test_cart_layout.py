@@ -54,10 +54,10 @@ async def test_corrected_postcode_restores_the_delivery_method(page: Page, tmp_p
         parcel = page.get_by_role("radio", name="parcel")
         await page.fill("[name=shipping_postcode]", "79089")
         await page.keyboard.press("Tab")
+        await expect(page.locator("#delivery")).to_contain_text("outside the delivery area")
         await expect(parcel).to_have_count(0)
 
-        # Pressing the button straight from the field aborts the update, which this keeps in flight until then.
-        await page.route("**/cart/checkout", lambda _route: None, times=1)
+        # Pressing the button straight from the field aborts the update that leaving the field has started.
         await page.fill("[name=shipping_postcode]", "79098")
         await page.click("#place-order", delay=100)
         await expect(parcel).to_be_checked()
