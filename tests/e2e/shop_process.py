@@ -95,6 +95,11 @@ class ShopProcess:
         """Run a CLI command with --json and return the parsed output."""
         return json.loads(self.cli(*args, "--json"))
 
+    def move_data_to_file(self) -> None:
+        """Make the data directory of a stopped node self-contained, which it is not under `pytest --postgresql`."""
+        if config_module.load_config(self.home / "config.toml").database_url:
+            self.cli("db", "migrate", "sqlite")
+
     def write_settings(self, **settings: str) -> None:
         """Write settings, given as TOML literals. They apply from the next start."""
         config = self.home / "config.toml"

@@ -197,6 +197,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
         self_hosted.kill()
 
 
+@pytest.mark.on_file  # A restore always writes SQLite, which --postgresql would redirect in this process.
 @pytest.mark.parametrize("is_same_host", [True, False])
 def test_seller_is_hosted_again_after_host_loses_their_data(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path, *, is_same_host: bool

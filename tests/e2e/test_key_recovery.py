@@ -35,6 +35,7 @@ def test_lost_member_is_recovered_by_rekey_vote(
     outdated = ShopProcess(tmp_path / "outdated")
     others[-1].stop()
     shutil.copytree(others[-1].home, outdated.home, ignore=shutil.ignore_patterns("*.sock"))
+    outdated.move_data_to_file()
     others[-1].start()
 
     new = ShopProcess.create(tmp_path, "new")
@@ -63,7 +64,8 @@ def test_lost_member_is_recovered_by_rekey_vote(
         )
         if sale is not None:
             lost.stop()
-            new.cli("recover", "--yes", "--from", str(lost.home))
+            lost.move_data_to_file()
+            new.cli("recover", "--yes", "--from", str(lost.home), "--keep", "all")
             assert new.rpc("order.show", order=sale["id"], side="seller")["number"] == sale["number"]
         else:  # Each has a key that the other cannot accept.
             others[-1].cli("key", "rotate")

@@ -86,7 +86,11 @@ def _get_copy(context: NodeContext) -> DataDirectory:
 
 def _copy_data_directory(source: DataDirectory, target: DataDirectory) -> None:
     if not source.database.is_file():
-        raise InvalidInputError("{path} is neither a data directory nor a backup file.", path=source.path)
+        raise InvalidInputError(
+            "{path} is neither a data directory nor a backup file. If it keeps its data in PostgreSQL, first run "
+            "`coopnode --home {path} db migrate sqlite`.",
+            path=source.path,
+        )
     if SocketRpcClient.find(source) is not None:
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=source.path)
     target.create()
