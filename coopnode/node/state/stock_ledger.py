@@ -187,16 +187,22 @@ def _load_found_goods(tx: Transaction, sku: str) -> Counter[int]:
             found.clear()
         elif _is_correction(row):
             at_ms = row.occurred_at_ms or row.at_ms
+            # Goods that cover a deficit were found too, although they do not raise the quantity.
             previous_deficit_milli = 0 if row.before_milli else previous.deficit_milli
             change_milli = row.change_milli + previous_deficit_milli - row.deficit_milli
-            found[at_ms] += max(0, change_milli)
-            # A negative one has taken back the earliest finds after its time.
-            explained_milli = max(0, -change_milli)
-            for found_ms in sorted(time_ms for time_ms in found if time_ms > at_ms):
-                part_milli = min(found[found_ms], explained_milli)
-                found[found_ms] -= part_milli
-                explained_milli -= part_milli
+            if change_milli >= 0:
+                found[at_ms] += change_milli
+            else:
+                _deduct_earliest_finds(found, -change_milli, after_ms=at_ms)
     return found
+
+
+def _deduct_earliest_finds(found: Counter[int], milli: int, *, after_ms: int) -> None:
+    """Replay a correction by `take_back_found_goods`."""
+    for found_ms in sorted(time_ms for time_ms in found if time_ms > after_ms):
+        part_milli = min(found[found_ms], milli)
+        found[found_ms] -= part_milli
+        milli -= part_milli
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:
