@@ -8,6 +8,7 @@ from playwright.async_api import Page, expect
 
 from coopnode.node.governance.procedure.rpc_schemas import AmendProposal
 from coopnode.node.governance.rpc_schemas import CreateProposal, GetProposal
+from coopnode.node.governance.views import GovernanceView
 from coopnode.protocol.governance.state import CoopState
 from tests.browser.login import log_in
 from tests.browser.page_checks import check_layout, check_page
@@ -19,7 +20,9 @@ __all__ = ["coop", "peer_node", "shop"]
 
 
 def get_state(node: RunningNode) -> CoopState:
-    return node.node.context.require_state()
+    """Return the state that pages show. The one in memory is ahead of it until a block is committed."""
+    context = node.node.context
+    return context.database.read(lambda tx: GovernanceView(tx, context).chain.state)
 
 
 async def submit(page: Page, button: str) -> None:
