@@ -159,14 +159,16 @@ def _save(tx: Transaction, context: NodeContext, rates: Sequence[DestinationRate
 
 
 def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> schemas.TaxTableStatus:
+    publication = get_publication_status(tx, context)
+    if terms.charges_no_tax:
+        notice = Message("Your invoice settings say that you charge no tax, so these rates do not apply.")
+        return schemas.TaxTableStatus(publication, "", [notice] if terms.saved_tax_table.places else [])
     warnings = list(_iter_expiry_warnings(context, terms))
     home_bp = None
-    if terms.charges_no_tax and terms.saved_tax_table.places:
-        warnings.append(Message("Your invoice settings say that you charge no tax, so these rates do not apply."))
     if not follows_eu_rules(terms.tax_origin):
         default_bp = terms.get_default_tax({}).get("tax_bp")
         line: QuoteLine = {} if default_bp is None else {"tax_bp": default_bp}
-        situation = TaxSituation(terms.vat_options, terms.saved_tax_table, {}, is_shipped=False, default_bp=default_bp)
+        situation = TaxSituation(terms.vat_options, terms.tax_table, {}, is_shipped=False, default_bp=default_bp)
         home_bp = decide_tax(situation, line, {}).get("tax_bp")
         warnings += _iter_home_warnings(terms, default_bp)
         listings = _sample_listings(tx, context)
@@ -175,11 +177,11 @@ def _get_status(tx: Transaction, context: NodeContext, terms: SellerTerms) -> sc
         if _lacks_deposit_rate(listings, terms, situation):
             warnings.append(describe_missing_deposit_rate(terms))
     home_percent = "" if home_bp is None else format_tax_rate(home_bp)
-    return schemas.TaxTableStatus(get_publication_status(tx, context), home_percent, warnings)
+    return schemas.TaxTableStatus(publication, home_percent, warnings)
 
 
 def _iter_expiry_warnings(context: NodeContext, terms: SellerTerms) -> Iterator[Message]:
-    if rate := editing.find_lapsing_rate(terms.saved_tax_table.list_all_rates(), terms.now_ms, EXPIRY_NOTICE_MS):
+    if rate := editing.find_lapsing_rate(terms.tax_table.list_all_rates(), terms.now_ms, EXPIRY_NOTICE_MS):
         yield Message(
             "{rate} is valid only until {day}. Add the next rate, or remove this one afterward.",
             rate=editing.describe_rate(rate),
@@ -188,7 +190,7 @@ def _iter_expiry_warnings(context: NodeContext, terms: SellerTerms) -> Iterator[
 
 
 def _iter_home_warnings(terms: SellerTerms, default_bp: int | str | None) -> Iterator[Message]:
-    table = terms.saved_tax_table
+    table = terms.tax_table
     if table.origin.country in REGIONAL_TAX_COUNTRIES and not table.is_complete(table.origin.to_destination()):
         yield Message("Enter your shop's state and postal code in the invoice settings.")
     elif (home_bp := table.find_home_rate()) is not None and default_bp not in (None, home_bp):

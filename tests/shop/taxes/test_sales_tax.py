@@ -79,7 +79,9 @@ def test_table_is_kept_but_not_applied_while_the_shop_is_exempt(
         assert (order["status"], order["total"]["minor"]) == ("accepted", total_minor)
         env.send_event("anna", order["id"], "invoice")
     status = run(env, SetTaxRate, destination="AT", percent="20")
-    assert "these rates do not apply" in str(status["warnings"])
+    (warning,) = status["warnings"]
+    assert "these rates do not apply" in str(warning)
+    assert status["home_percent"] == ""
 
     run(env, SetInvoiceSettings, exemption_reason="")
     assert charge(env, "drill", where) == taxed
