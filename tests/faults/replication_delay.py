@@ -35,15 +35,17 @@ def measure_replication_delay(shops: tuple[ShopProcess, ShopProcess], seconds: f
         author = shops[number % 2]
         reader = shops[1 - number % 2]
         member = members[number % 2]
+        # A receiver holds back changes that leave its search results as they are, so sell out and restock in turn.
+        is_restocking = number % 4 >= 2
         before = _read_heads(author, member)
         started = time.perf_counter()
-        author.rpc("stock.set", sku=SKU, quantity_milli=1_000 + time.time_ns() % 1_000_000)
+        author.rpc("stock.set", sku=SKU, quantity_milli=1_000 if is_restocking else 0)
         while (current := _read_heads(author, member)) == before or _read_heads(reader, member) != current:
             if time.perf_counter() - started > TIMEOUT_SECONDS:
                 return math.inf
             time.sleep(0.002)
         delays_ms.append(1_000 * (time.perf_counter() - started))
-        if time.perf_counter() > deadline:
+        if number % 4 == 3 and time.perf_counter() > deadline:  # Both are in stock again.
             break
         time.sleep(PAUSE_SECONDS)
     return sorted(delays_ms)[math.ceil(0.9 * len(delays_ms)) - 1]
