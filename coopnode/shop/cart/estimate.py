@@ -103,6 +103,7 @@ class SellerEstimate:
     """By the name of the shipping method."""
     exemption_reason: str = ""
     """Why this customer is charged no tax; empty if they are."""
+    is_seller_exempt: bool = False
 
     discount_key: bytes = b""
     """Set, like `discount_code`, only if the code applies."""
@@ -221,7 +222,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         needs_quote=any(
             _is_unknown(catalog, estimate.seller, row.item.sku) for row in estimate.lines if row.listing is None
         ),
-        lines=tuple(_build_line(row, currency) for row in estimate.lines),
+        lines=tuple(_build_line(row, estimate) for row in estimate.lines),
         goods=msgspec.convert(goods, tuple[GoodsDescription, ...]),
         shipping_methods=tuple(
             build_shipping_option(
@@ -260,7 +261,8 @@ def _build_unmet_minimum(unmet: quotes.UnmetMinimum) -> UnmetMinimumSchema:
     )
 
 
-def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
+def _build_line(row: EstimateLine, estimate: SellerEstimate) -> CartLineSchema:
+    currency = estimate.currency
     line = row.quoted or {}
     item = row.item
     listing = row.listing or {}
@@ -275,7 +277,7 @@ def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
         unavailable_reason=row.unavailable_reason,
         unit_price=UnitPriceSchema.from_line(line, currency) if line else None,
         amount=build_optional_price(compute_line_amount(line, quantity), currency) if line else None,
-        tax_included=not tax_exemptions.has_tax_added(line),
+        tax_included=estimate.is_seller_exempt or not tax_exemptions.has_tax_added(line),
         discounts=tuple(line.get("discounts", ())),
         tier_quantity=line.get("tier_quantity"),
         deposit=build_optional_price(compute_line_amount(row.deposit, quantity), currency) if row.deposit else None,
@@ -362,9 +364,10 @@ def _estimate_seller(
             payment_methods=_list_payment_options(context, seller_terms, currency, account, customer_id, can_collect),
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),
-            tax_depends_on=() if exemption_reason else tuple(tax_fields),
+            tax_depends_on=() if exemption_reason or seller_terms.charges_no_tax else tuple(tax_fields),
             has_unknown_tax=expects_hold(seller_terms, quoted.lines),
             exemption_reason=exemption_reason,
+            is_seller_exempt=seller_terms.charges_no_tax,
         )
 
 

@@ -93,6 +93,23 @@ def test_exemption_outlasts_the_loss_of_the_invoice_settings(texas: OrderEnviron
     assert buy(texas, "drill", "US 77002")["total"]["minor"] == 11_000
 
 
+def test_cart_announces_tax_only_until_the_shop_is_exempt(texas: OrderEnvironment) -> None:
+    site = texas.net["anna"].context
+    cart = ShoppingCart((CartItem(site.member_id, "drill", 1),), {})
+
+    def get_tax_notes() -> tuple[bool, tuple[str, ...]]:
+        [estimate] = site.write(estimate_cart, site, cart, {"country": "US"})
+        part = site.write(lambda tx: build_seller_cart(estimate, CatalogReader(tx, site)))
+        return not part.lines[0].tax_included, part.tax_depends_on
+
+    assert get_tax_notes() == (True, ("region", "postcode"))
+    run(texas, SetInvoiceSettings, exemption_reason="Small business")
+    assert get_tax_notes() == (False, ())
+    limit = {"max_total_minor": 10_000, "currency": "USD"}
+    order = texas.view_order("anna", texas.buy(("ebook", 1), customer={"name": "Bert"}, price_limit=limit))
+    assert (order["status"], order["taxes"]) == ("accepted", []), "digital goods need no address either"
+
+
 def test_default_rate_applies_only_in_the_own_state(env: OrderEnvironment) -> None:
     move_shop(env, "US", "78701")
     assert charge(env, "drill", "US 77002") is None
