@@ -25,6 +25,12 @@ def get_state(node: RunningNode) -> CoopState:
     return context.database.read(lambda tx: GovernanceView(tx, context).chain.state)
 
 
+def list_movers(node: RunningNode) -> list[bytes]:
+    """Return the authors of the amendments that a node has received."""
+    amendments = node.node.context.database.read(lambda tx: tx.gossip_items.list_statements(b"amendment"))
+    return [amendment.member_id for amendment in amendments]
+
+
 async def submit(page: Page, button: str) -> None:
     """Click a button and wait for the next page, which a reload would otherwise interrupt."""
     async with page.expect_navigation():
@@ -64,9 +70,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await wait_until(lambda: get_state(peer_node).polls[poll_id].revisions.version == 1)
     await wait_until(lambda: get_state(shop).polls[poll_id].revisions.version == 1)
     await peer_node.perform(rpc(AmendProposal), proposal=poll_id.hex(), text="A used one.")
-    await wait_until(
-        lambda: bool(shop.node.context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"amendment")))
-    )
+    await wait_until(lambda: peer_node.node.context.member_id in list_movers(shop))
     await reload_and_check(page, "amendments")
     await expect(page.locator("ins").first).to_contain_text("700")
     await submit(page, "Support this amendment")
