@@ -151,7 +151,8 @@ class ShopProcess:
     def kill(self) -> None:
         """Kill the node with SIGKILL."""
         if self.process is not None:
-            os.kill(self.process.pid, signal.SIGKILL)
+            if self.process.poll() is None:
+                os.kill(self.process.pid, signal.SIGKILL)
             self.process.wait(30)
             self.process = None
 
