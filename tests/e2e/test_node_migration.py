@@ -14,7 +14,8 @@ from coopnode.node.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 from tests.support.ports import find_free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+# A copy of a data directory would share its PostgreSQL database with the original.
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.on_file]
 
 
 def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:

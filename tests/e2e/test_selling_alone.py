@@ -11,7 +11,8 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+# A copy of a data directory would share its PostgreSQL database with the original.
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.on_file]
 
 
 def sell(shop: ShopProcess, quantity: int) -> str:
