@@ -543,6 +543,7 @@ class CoopTemplates:
 
 def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, PolicyValue]) -> None:
     """Give every newly created co-op these policy parameters."""
+    monkeypatch.setattr(InMemoryCoop, "templates", None)  # They are shared with tests that use the default policy.
     fast = CHARTER_PRESETS["fast"]
     monkeypatch.setitem(
         cast(dict[str, CharterPreset], CHARTER_PRESETS), "fast", replace(fast, policy={**fast.policy, **policy})
