@@ -407,7 +407,7 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
         connection.execute(f"PRAGMA cache_size = -{cache_kb}")
         connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
         connection.execute("PRAGMA journal_size_limit = 67108864")
-    except sqlite3.Error:
+    except (sqlite3.Error, UnicodeDecodeError):
         connection.close()
         raise
     return connection
@@ -439,6 +439,11 @@ def translate_errors(path: Path) -> Iterator[None]:
         yield
     except sqlite3.Error as error:
         raise translate_error(error, path) from error
+    except UnicodeDecodeError as error:
+        # This message of SQLite quotes the damaged bytes, so that `sqlite3` may fail to decode it.
+        if not error.object.startswith(b"malformed database schema"):
+            raise
+        raise translate_error(sqlite3.DatabaseError(error.object.decode(errors="replace")), path) from error
 
 
 def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError | RejectedValueError:
