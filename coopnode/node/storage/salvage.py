@@ -168,32 +168,42 @@ def _iter_readable_rows(
                 continue
             return
         return
-    after: int | None = MIN_ROWID
-    remaining = f"FROM {table} WHERE rowid > ? ORDER BY rowid"
-    while after is not None:
+    after = MIN_ROWID
+    # With `rowid > ?`, SQLite would first visit the page of that row, which may be the damaged one.
+    sql = f"SELECT rowid, {column_list} FROM {table} WHERE rowid >= ? + 1 ORDER BY rowid"
+    while True:
         try:
-            for rowid, *row in old.execute(f"SELECT rowid, {column_list} {remaining}", (after,)):
-                after = rowid
+            for rowid, *row in old.execute(sql, (after,)):
+                after = max(after, rowid)  # A corrupt row ID must not lead back to the same damage.
                 yield row
             return
         except sqlite3.DatabaseError:
-            after = _find_next_readable(old, f"SELECT {column_list} {remaining} LIMIT 1", after)
+            # A cursor reads ahead, so only a query for one row returns the last one before the damage.
+            found = _find_next_readable(old, f"{sql} LIMIT 1", after)
+        if found is None:
+            return
+        after, *row = found
+        yield row
 
 
-def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> int | None:
-    """Binary search for the lowest rowid above *after* from which reading can resume. Return None if there is none."""
+def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> tuple[Any, ...] | None:
+    """Binary search for the first readable row with a rowid above *after*. Return None if there is none."""
 
-    def is_readable(rowid: int) -> bool:
+    def read_after(rowid: int) -> tuple[Any, ...] | None:
         try:
-            return old.execute(sql, (rowid,)).fetchone() is not None
+            row: tuple[Any, ...] | None = old.execute(sql, (rowid,)).fetchone()
         except sqlite3.DatabaseError:
-            return False
+            return None
+        return row if row is not None and row[0] > rowid else None
 
+    if row := read_after(after):
+        return row
     low = max(after, 0)
     step = 1
-    while not is_readable(low + step):
+    while low + step <= MAX_ROWID:
+        if read_after(low + step):
+            candidates = range(low + step // 2 + 1, low + step)
+            index = bisect_left(candidates, True, key=lambda rowid: read_after(rowid) is not None)
+            return read_after(candidates.start + index)
         step *= 2
-        if low + step > MAX_ROWID:
-            return None
-    candidates = range(low + step // 2 + 1, low + step)
-    return candidates.start + bisect_left(candidates, True, key=is_readable)
+    return None
