@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +15,10 @@ from coopnode.node.runtime.doctor.models import CheckStatus
 from coopnode.node.runtime.doctor.repair import repair_data_directory
 from coopnode.node.state.high_water_mark import load_mark
 from coopnode.node.state.publisher import NUMBER_SERIES_KEY
-from coopnode.node.storage import StorageError, Transaction, integrity
-from tests.faults.disk_corruption import CORRUPTIONS, VICTIM, CoopSnapshot, Rng, diagnose, run_trial
+from coopnode.node.storage import StorageError, Transaction, integrity, open_database
+from coopnode.node.storage.database import PAGE_BYTES
+from coopnode.node.storage.salvage import salvage_database
+from tests.faults.disk_corruption import CORRUPTIONS, VICTIM, CoopSnapshot, Rng, capture_state, diagnose, run_trial
 from tests.support.members import InMemoryCoop, make_environment, make_listing_row, open_member
 
 pytestmark = pytest.mark.on_file
@@ -90,6 +93,9 @@ def test_changes_during_the_check_are_not_taken_for_damage(
         ("signed_items", "UPDATE messages SET data = CAST(substr(data, 1, 70) || x'00' || substr(data, 72) AS BLOB)"),
         ("signed_items", "UPDATE messages SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
         ("signed_items", "UPDATE gossip_items SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
+        ("signed_items", "UPDATE messages SET thread = zeroblob(16) WHERE id = 1"),
+        ("signed_items", "UPDATE messages SET author = zeroblob(20) WHERE id = 1"),
+        ("signed_items", "UPDATE messages SET number = 99 WHERE id = 1"),
         ("chain", "UPDATE blocks SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
         ("catalogs", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
         ("catalogs", "DELETE FROM chunk_bodies"),
@@ -108,6 +114,38 @@ def test_logical_corruption_is_found_by_signatures_and_hashes(
     assert result.set_aside_dir is not None
     assert (result.set_aside_dir / data_dir.database.name).exists(), "the damaged database may hold the only copy"
     assert diagnose(data_dir, scenario.clock).is_healthy
+
+
+@pytest.mark.parametrize("name", ["messages", "peer_cursors"])
+def test_schema_that_is_no_longer_text_is_repaired(scenario: CoopSnapshot, data_dir: DataDirectory, name: str) -> None:
+    damage = f"UPDATE sqlite_master SET sql = 'CREATE ' || x'da20' || sql WHERE name = '{name}'"
+    run_sql(data_dir, "PRAGMA writable_schema = ON", damage)
+    with pytest.raises(StorageError, match="is corrupt"):
+        open_database(data_dir.database)
+    report = diagnose(data_dir, scenario.clock)
+    assert not report.is_healthy
+    repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor"))
+    market = scenario.start_nodes(data_dir.path.parent)
+    assert capture_state(market, scenario.orders) == scenario.expected
+    market.net.close()
+
+
+@pytest.mark.timeout(60)
+@pytest.mark.parametrize("spacing", [1, 10**12])
+def test_salvage_loses_only_the_rows_of_a_damaged_page(tmp_path: Path, spacing: int) -> None:
+    source = tmp_path / "damaged.db"
+    open_database(source).close()
+    blobs = {number * spacing: b"blob %03d " % number * 10 for number in range(1, 100)}
+    with closing(sqlite3.connect(source)) as database, database:
+        database.executemany("INSERT INTO import_blobs VALUES (?, ?)", blobs.items())
+    content = bytearray(source.read_bytes())
+    start = content.index(blobs[50 * spacing]) // PAGE_BYTES * PAGE_BYTES
+    content[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
+    source.write_bytes(content)
+
+    intact_count = sum(blob in content for blob in blobs.values())
+    assert 80 < intact_count < len(blobs)
+    assert salvage_database(source, tmp_path / "salvaged.db")["import_blobs"] == intact_count
 
 
 def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:

@@ -64,6 +64,9 @@ class SignedRow(NamedTuple):
     """The erasable private content that belongs to a direct message or goal room entry."""
     has_valid_id: bool
     """Whether the object's hash matches its stored ID."""
+    thread_id: bytes | None
+    number: int | None
+    """These two give the place at which a direct message is stored."""
 
 
 def check_version(tx: Transaction) -> None:
@@ -140,16 +143,17 @@ def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
         id_column = SIGNED_TABLES[table]
         private = "private" if table == "messages" else "NULL"
     author = {"gossip_items": "member_id", "messages": "author"}.get(table, "x''")
+    place = "thread, number" if table == "messages" else "NULL, NULL"
     try:
-        for rowid, row_kind, member_id, object_id, data, private_data in tx.connection.execute(
+        for rowid, row_kind, member_id, object_id, data, private_data, thread_id, number in tx.connection.execute(
             f"SELECT {get_table_layouts()[table].order_key[0]}, {kind}, {author}, {id_column}, data, "
-            f"{private} FROM {table}"
+            f"{private}, {place} FROM {table}"
         ):
             try:
                 has_valid_id = signing.parse_signed_object(data, len(data)).object_id == object_id
             except CORRUPTION_ERRORS:
                 has_valid_id = False
-            yield SignedRow(rowid, row_kind, member_id, data, private_data, has_valid_id)
+            yield SignedRow(rowid, row_kind, member_id, data, private_data, has_valid_id, thread_id, number)
     except sqlite3.DatabaseError:
         return  # `check_structure` reports the table.
 

@@ -107,6 +107,8 @@ def _is_authentic(row: integrity.SignedRow, membership_state: LocalCoopView | No
             return module_table.is_intact(row)
         if row.kind == "messages":
             message = messages.decode_direct_message(row.data)
+            if (row.thread_id, row.member_id, row.number) != (message.thread_id, message.author, message.number):
+                return False
             if row.private is not None:
                 messages.decode_private_part(message, row.private)
             return _is_signed_by_member(message.signed, messages.MESSAGE_DOMAIN, row.member_id, membership_state)
