@@ -130,6 +130,14 @@ def test_schema_that_is_no_longer_text_is_repaired(scenario: CoopSnapshot, data_
     market.net.close()
 
 
+def test_chain_is_fetched_again_after_its_start_is_lost(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
+    run_sql(data_dir, "DELETE FROM blocks WHERE slot < 2", "DELETE FROM chunk_bodies")
+    repair_data_directory(data_dir, diagnose(data_dir, scenario.clock), make_environment(scenario.clock, "doctor"))
+    market = scenario.start_nodes(data_dir.path.parent)
+    assert capture_state(market, scenario.orders) == scenario.expected
+    market.net.close()
+
+
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize("spacing", [1, 10**12])
 def test_salvage_loses_only_the_rows_of_a_damaged_page(tmp_path: Path, spacing: int) -> None:

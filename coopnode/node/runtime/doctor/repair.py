@@ -147,7 +147,9 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     """Remove invalid data from the new database and mark it as restored."""
     salvage.delete_orphans(tx)
     bundle = tx.blocks.get_genesis()
-    if bundle is not None and tx.meta.get("coop_id") is None:
+    if bundle is None:
+        tx.blocks.truncate_after(-1)  # Later blocks would be in the way when the chain is fetched again.
+    elif tx.meta.get("coop_id") is None:
         tx.meta.set("coop_id", blocks.compute_coop_id(bundle))
     coop, last_valid_slot = integrity_checks.verify_chain(tx)
     if last_valid_slot is not None:
