@@ -130,6 +130,19 @@ def test_schema_that_is_no_longer_text_is_repaired(scenario: CoopSnapshot, data_
     market.net.close()
 
 
+def test_damaged_list_of_migrations_is_not_taken_for_another_version(
+    scenario: CoopSnapshot, data_dir: DataDirectory
+) -> None:
+    content = data_dir.database.read_bytes()
+    data_dir.database.write_bytes(content.replace(b"v001_baseline", b"x001_baseline"))  # out of order in its index
+    report = diagnose(data_dir, scenario.clock)
+    assert [error.is_repairable for error in report.errors] == [True]
+    repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor"))
+    market = scenario.start_nodes(data_dir.path.parent)
+    assert capture_state(market, scenario.orders) == scenario.expected
+    market.net.close()
+
+
 def test_chain_is_fetched_again_after_its_start_is_lost(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
     run_sql(data_dir, "DELETE FROM blocks WHERE slot < 2", "DELETE FROM chunk_bodies")
     repair_data_directory(data_dir, diagnose(data_dir, scenario.clock), make_environment(scenario.clock, "doctor"))

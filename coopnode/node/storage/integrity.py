@@ -73,10 +73,17 @@ def check_version(tx: Transaction) -> None:
     """Raise IncompatibleSchemaError if this version of coopnode cannot use the schema."""
     try:
         problem = versions.describe_incompatible_schema(tx.connection)
+        if problem and not _has_corrupt_migrations(tx.connection):
+            raise IncompatibleSchemaError(problem)
     except sqlite3.Error:
         return  # Corrupt; reported by the other checks.
-    if problem:
-        raise IncompatibleSchemaError(problem)
+
+
+def _has_corrupt_migrations(connection: object) -> bool:
+    """Return whether the list of applied migrations is damaged, which makes it look like another version's."""
+    if not isinstance(connection, sqlite3.Connection):
+        return False
+    return connection.execute("PRAGMA integrity_check(_sqlite_migrations)").fetchall() != [("ok",)]
 
 
 def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ...]:
