@@ -17,6 +17,7 @@ import pytest
 from coopnode.common.config import load_config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.storage import Database
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 from tests.support.cli_runner import NodeCli
 
@@ -197,11 +198,12 @@ def test_hosted_seller_exports_shop_without_help_from_host(
         self_hosted.kill()
 
 
-@pytest.mark.on_file  # A restore always writes SQLite, which --postgresql would redirect in this process.
 @pytest.mark.parametrize("is_same_host", [True, False])
 def test_seller_is_hosted_again_after_host_loses_their_data(
-    start_shop: Callable[[str], ShopProcess], tmp_path: Path, *, is_same_host: bool
+    start_shop: Callable[[str], ShopProcess], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_same_host: bool
 ) -> None:
+    # A restore always writes SQLite, which --postgresql would redirect in this process.
+    monkeypatch.setattr("coopnode.node.storage.database.Database", Database)
     host = start_shop("harbour")
     other = start_shop("baker")
     create_coop([host, other])

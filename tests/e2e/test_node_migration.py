@@ -14,8 +14,7 @@ from coopnode.node.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 from tests.support.ports import find_free_port
 
-# A copy of a data directory would share its PostgreSQL database with the original.
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.on_file]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
@@ -26,6 +25,7 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
     member = old.get_status()["member"]
     old.stop()
     shutil.copytree(old.home, tmp_path / "elsewhere")
+    ShopProcess(tmp_path / "elsewhere").move_data_to_file()
     old.start()
     old.cli("stock", "add", "LATE-1", "Sold since the backup")
     wait_until(lambda: bert.get("/api/v1/listings?q=backup")["total"] == 1, "the latest listing to arrive")

@@ -11,8 +11,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until
 
-# A copy of a data directory would share its PostgreSQL database with the original.
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.on_file]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def sell(shop: ShopProcess, quantity: int) -> str:
@@ -34,6 +33,7 @@ def test_old_image_sells_alone_and_gets_back_what_it_lost(
     anna.cli("stock", "add", "flour", "Flour", "--price", "2.50", "--quantity", "50")
     anna.stop()
     shutil.copytree(anna.home, tmp_path / "image")
+    ShopProcess(tmp_path / "image").move_data_to_file()
     anna.start()
     anna.cli("stock", "add", "rye", "Rye", "--price", "3", "--quantity", "7")
     first_number = sell(anna, 3)
@@ -41,6 +41,7 @@ def test_old_image_sells_alone_and_gets_back_what_it_lost(
     anna.stop()
     bert.stop()
 
+    anna.move_data_to_file()
     anna.home.rename(tmp_path / "lost")
     (tmp_path / "image").rename(anna.home)
     DataDirectory(anna.home).record_origin()  # a disk image cannot tell that it is a copy
