@@ -31,8 +31,7 @@ SHORT_SCENARIOS: tuple[tuple[str, dict[str, object]], ...] = (
     ("byzantine", {"nodes": 40, "items": 10, "warmup_items": 20}),
     ("crash", {"nodes": 60, "items": 20, "warmup_items": 60}),
     ("burst", {"nodes": 30, "items": 120, "warmup_items": 30, "bandwidth_mbit": 0.05}),
-    # Some of the eight reachable nodes are full. With seven, all could be, and the last node would find no place.
-    ("nat", {"nodes": 90, "items": 10, "warmup_items": 20, "share": 0.92}),
+    ("nat", {"nodes": 90, "items": 10, "warmup_items": 20, "share": 0.93}),
     ("anti-entropy", {"nodes": 30, "items": 10}),
     ("churn", {"nodes": 30, "items": 30, "warmup_items": 20}),
     ("single", {"nodes": 8, "items": 10, "warmup_items": 10}),
