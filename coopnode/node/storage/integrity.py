@@ -1,11 +1,13 @@
 """Read-only integrity checks for a database that may be corrupt or in use by another process.
 
 SQLite's own check finds damaged pages but not altered values, so contents are also checked against their hashes and
-signatures.
+signatures. Of the values that have neither, only a setting that no longer parses can be recognized.
 """
 
 from __future__ import annotations
 
+import json
+import re
 import sqlite3
 import zlib
 from collections.abc import Callable, Iterator
@@ -49,6 +51,8 @@ CORRUPTION_ERRORS = (
     StaleOutlineError,
 )
 """Exceptions that reading corrupt rows can raise."""
+_JSON_START = re.compile(rb'\[?\{"\w{2,}":')
+"""An object's first key. The other values in `meta` are binary, and begin like this once in over 2**35."""
 
 
 class SignedRow(NamedTuple):
@@ -126,6 +130,23 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
             if name not in names
             or connection.execute(sql, (name,)).fetchall() != reference.execute(sql, (name,)).fetchall()
         ]
+
+
+def list_garbled_settings(tx: Transaction) -> list[str]:
+    """Return the keys in `meta` whose values begin as JSON but do not parse. No signature protects settings."""
+    try:
+        rows = tx.connection.execute("SELECT name, value FROM meta ORDER BY name").fetchall()
+        return [name for name, value in rows if _JSON_START.match(value) and not _is_json(bytes(value))]
+    except CORRUPTION_ERRORS:
+        return []  # `check_structure` reports the table.
+
+
+def _is_json(data: bytes) -> bool:
+    try:
+        json.loads(data)
+    except ValueError:
+        return False
+    return True
 
 
 class ModuleSignedTable(Struct, frozen=True):

@@ -52,11 +52,8 @@ MIN_FREE_MB = 100
 MAX_CLOCK_LAG_MS = 10 * 60 * 1000
 """How far the clock may lag behind the latest data received from peers, allowing for clock skew."""
 TABLE_LABELS = {
-    "messages": "messages",
     "outbox": "messages",
-    "receipts": "receipts",
     "messaging_keys": "message keys",
-    "orders": "orders",
     "gossip_items": "members' signed items",
     "blocks": "the chain",
     "room_entries": "goal rooms",
@@ -68,8 +65,9 @@ TABLE_LABELS = {
     "pending_blocks": "unpublished listings",
     "import_blobs": "unpublished listings",
     "poll_archive": "the vote archive",
+    "meta": "settings",
 }
-"""Table -> user-facing label. Unlisted tables are reported as "other data"."""
+"""User-facing labels for the tables whose own names would not do."""
 REPAIR_ADVICE = "Stop the node and run `coopnode recover`."
 
 
@@ -233,10 +231,14 @@ def _check_database(
     last_valid_slot: int | None,
     is_timed_out: integrity.DeadlineCheck,
 ) -> Iterator[CheckResult]:
-    """Check the database structure, the governance chain, stored signatures and catalogs."""
+    """Check the database structure, the settings, the governance chain, stored signatures and catalogs."""
     corrupt_tables = integrity.check_structure(tx, is_timed_out)
     if corrupt_tables:
         message = f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}."
+        yield error_result("database", message, REPAIR_ADVICE, is_repairable=True)
+    garbled_settings = integrity.list_garbled_settings(tx)
+    if garbled_settings:
+        message = f"These settings are unreadable: {', '.join(garbled_settings).replace('_', ' ')}."
         yield error_result("database", message, REPAIR_ADVICE, is_repairable=True)
     if last_valid_slot is not None:
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
@@ -263,12 +265,12 @@ def _check_database(
     if is_timed_out():
         message = "The database check timed out before it was complete."
         yield note_result("database", message, "Run `coopnode doctor --full` for a full check.")
-    elif last_valid_slot is None and not (corrupt_tables or corrupt_counts or corrupt_members):
+    elif last_valid_slot is None and not (corrupt_tables or garbled_settings or corrupt_counts or corrupt_members):
         yield ok_result("database", "The database is intact: the chain, messages and catalogs match their signatures.")
 
 
 def _describe_tables(table_names: Counter[str] | tuple[str, ...]) -> str:
-    return ", ".join(sorted({TABLE_LABELS.get(table, "other data") for table in table_names}))
+    return ", ".join(sorted({TABLE_LABELS.get(table, table.replace("_", " ")) for table in table_names}))
 
 
 def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: MemberKeys | None) -> Iterator[CheckResult]:
