@@ -1,7 +1,7 @@
 """Database corruption (torn, random and zeroed pages, bit flips, truncation) and repair by `coopnode doctor`.
 
 Each trial corrupts the seller's database, runs the doctor, restarts the node and syncs it with the buyer. Every
-listing, block and order must then be unchanged on both nodes.
+listing, stock level, block and order must then be unchanged on both nodes.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.common.data_dir import DataDirectory
+from coopnode.node.inventory.rpc_schemas import GetInventoryItem
 from coopnode.node.p2p.sync.retention import find_lagging_heads
 from coopnode.node.runtime.doctor.data_directory_checks import DoctorReport, run_checks
 from coopnode.node.runtime.doctor.repair import repair_data_directory
@@ -35,6 +36,7 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support import order_environment
 from tests.support.members import FakeClock, InMemoryCoop, make_environment
 from tests.support.order_environment import OrderEnvironment
+from tests.support.rpc import rpc
 
 PAGE_BYTES = 4096
 VICTIM = "anna"
@@ -174,7 +176,13 @@ def capture_state(market: OrderEnvironment, orders: tuple[str, ...]) -> Any:
             "listings": [shop.get_titles(author) for author in (anna, bert)],
             "orders": [(view["status"], view["number"], get_message_ids(view), view["lines"]) for view in views],
         }
+    state[VICTIM]["stock"] = get_stock(market)
     return state
+
+
+def get_stock(market: OrderEnvironment) -> list[str]:
+    """Return the seller's quantities of the products that are ordered."""
+    return [market.net.run_operation(VICTIM, rpc(GetInventoryItem), sku=sku)["quantity"] for sku in ("flour", "salt")]
 
 
 def get_message_ids(order: Any) -> list[str]:

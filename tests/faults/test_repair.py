@@ -18,7 +18,16 @@ from coopnode.node.state.publisher import NUMBER_SERIES_KEY
 from coopnode.node.storage import StorageError, Transaction, integrity, open_database
 from coopnode.node.storage.database import PAGE_BYTES
 from coopnode.node.storage.salvage import salvage_database
-from tests.faults.disk_corruption import CORRUPTIONS, VICTIM, CoopSnapshot, Rng, capture_state, diagnose, run_trial
+from tests.faults.disk_corruption import (
+    CORRUPTIONS,
+    VICTIM,
+    CoopSnapshot,
+    Rng,
+    capture_state,
+    diagnose,
+    get_stock,
+    run_trial,
+)
 from tests.support.members import InMemoryCoop, make_environment, make_listing_row, open_member
 
 pytestmark = pytest.mark.on_file
@@ -151,6 +160,25 @@ def test_chain_is_fetched_again_after_its_start_is_lost(scenario: CoopSnapshot, 
     market.net.close()
 
 
+@pytest.mark.parametrize(
+    "tables",
+    [
+        ["stock_reservations"],
+        ["messages", "orders", "stock_reservations"],
+        ["messages", "chunk_bodies", "recent_records"],
+        ["stock_reservations", "chunk_bodies", "recent_records"],
+    ],
+    ids=" and ".join,
+)
+def test_no_sale_is_deducted_twice(scenario: CoopSnapshot, data_dir: DataDirectory, tables: list[str]) -> None:
+    run_sql(data_dir, *(f"DELETE FROM {table}" for table in tables), "INSERT INTO import_blobs VALUES (1, x'00')")
+    repair_data_directory(data_dir, diagnose(data_dir, scenario.clock), make_environment(scenario.clock, "doctor"))
+    market = scenario.start_nodes(data_dir.path.parent)
+    assert get_stock(market) == ["40", "50"]  # 1, 2, 3 and 4 of 50 are sold
+    assert capture_state(market, scenario.orders) == scenario.expected
+    market.net.close()
+
+
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize("spacing", [1, 10**12])
 def test_salvage_loses_only_the_rows_of_a_damaged_page(tmp_path: Path, spacing: int) -> None:
@@ -269,7 +297,7 @@ def test_unreadable_database_is_recreated(scenario: CoopSnapshot, tmp_path: Path
     report = diagnose(directory, scenario.clock)
     assert "is unreadable" in " ".join(item.message for item in report.results)
     actions = repair_data_directory(directory, report, make_environment(scenario.clock, "doctor")).messages
-    assert "a new database was created" in actions[0]
+    assert "a new database was created" in " ".join(actions)
     assert "coopnode coop join INVITATION" in " ".join(actions)
     market = scenario.start_nodes(copy)
     assert market.net[VICTIM].get_titles() == scenario.expected[VICTIM]["listings"][0], (

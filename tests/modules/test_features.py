@@ -85,7 +85,7 @@ async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: Running
     assert await list_enabled(node) == ["assistants", "standing_orders"]
 
     await node.node.write(lambda tx: tx.connection.execute("DELETE FROM module_states"))
-    await node.node.write(salvage.schedule_reprocessing, 0)
+    await node.node.write(salvage.schedule_reprocessing, node.node.context.member_id, 0)
     assert await list_enabled(node) == ["assistants", "standing_orders"], "a repair finds the modules in use again"
 
 

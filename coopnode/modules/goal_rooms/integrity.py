@@ -15,7 +15,7 @@ def _is_intact(row: SignedRow) -> bool:
 
 
 @hooks.schedule_reprocessing.implement
-def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
+def schedule_reprocessing(tx: Transaction, member_id: bytes, now_ms: int) -> None:
     """Have the state of every room derived from its entries again."""
     for room_id in tx.table(GoalRoomTable).list_rooms_with_entries():
         tx.table(GoalRoomTable).add_room(room_id, now_ms)

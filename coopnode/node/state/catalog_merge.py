@@ -128,8 +128,13 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
     catalog_history.queue_derived_edits(tx, [(collection, key, value) for (collection, key), value in merged.items()])
     catalog_history.accept_until(tx, head.stream.number, head.version)
     if head.stream.number == records.get_stream_number(STOCK):
-        tx.meta.set_int(_STOCK_MERGED_UNTIL_KEY, max(get_stock_merged_until_ms(tx), head.version.rev // 1_000))
+        record_stock_merged(tx, head.version.rev // 1_000)
         tx.meta.set(_STOCK_MERGED_INSTANCE_KEY, head.instance)
+
+
+def record_stock_merged(tx: Transaction, until_ms: int) -> None:
+    """Record that the stock reflects the sales up to this time, even those whose orders this database lacks."""
+    tx.meta.set_int(_STOCK_MERGED_UNTIL_KEY, max(get_stock_merged_until_ms(tx), until_ms))
 
 
 def get_stock_merged_until_ms(tx: Transaction) -> int:

@@ -66,5 +66,5 @@ def end_sessions(tx: Transaction) -> None:
 
 
 @Hook
-def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
+def schedule_reprocessing(tx: Transaction, member_id: bytes, now_ms: int) -> None:
     """Arrange to derive the feature's state from its signed rows again, after a repair of the database."""

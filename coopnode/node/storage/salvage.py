@@ -90,7 +90,7 @@ def pad_truncated_file(path: Path) -> None:
             file.truncate(expected_size)
 
 
-def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
+def schedule_reprocessing(tx: Transaction, member_id: bytes, now_ms: int) -> None:
     """Schedule all orders and modules' signed rows for reprocessing, since their derived state may have been lost.
 
     So may the record of which modules are in use. Those with rows or messages are enabled again.
@@ -104,7 +104,7 @@ def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
         message = messages.decode_direct_message(row.data)
         for owner, _file in get_index("messages").get(message.kind, ()):
             tx.modules.enable(owner)
-    hooks.schedule_reprocessing.run(tx, now_ms)
+    hooks.schedule_reprocessing.run(tx, member_id, now_ms)
 
 
 def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:

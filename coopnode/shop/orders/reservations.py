@@ -242,6 +242,13 @@ def record_as_deducted(tx: Transaction, thread_id: bytes, before: OrderState | N
     tx.table(OrderTable).set_reservations(thread_id, _build_rows(deducted, 0))
 
 
+def reset_deducted(tx: Transaction, thread_id: bytes, order: OrderState | None) -> None:
+    """Record that exactly what *order* has sold is deducted, or nothing for None. Changes no stock level."""
+    sold = {} if order is None or is_group_buy_share(order) else _get_sold_quantities(order)
+    if sold != _load_deducted(tx, thread_id):  # Otherwise an open order would lose its reservation.
+        tx.table(OrderTable).set_reservations(thread_id, _build_rows(sold, 0))
+
+
 def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[str, int]:
     """Return how much more an order has sold in a later state, for each SKU that differs, in thousandths."""
     change = Counter({} if after is None else _get_sold_quantities(after))

@@ -587,7 +587,7 @@ def test_doctor_finds_corrupt_entries_and_rebuilds_lost_state(room_env: RoomEnvi
 
     for table in ("rooms", "room_seats", "module_states"):
         damage(f"DELETE FROM {table}")
-    database.write(schedule_reprocessing, 0)
+    database.write(schedule_reprocessing, room_env.net["solar"].member_id, 0)
     room_env.post.run_maintenance()
     assert database.read(lambda tx: [row.title for row in tx.table(GoalRoomTable).list_summaries()]) == ["Energy"]
     assert database.read(list_corrupt_tables) == set()

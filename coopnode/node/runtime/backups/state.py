@@ -65,6 +65,12 @@ def account_for_generations(tx: Transaction, sizes: Mapping[str, int], proofs: M
     _save(tx, load_state(tx), sizes, proofs)
 
 
+def forget_generations(tx: Transaction) -> None:
+    """Record that the database may lack something of every generation. The stores then keep them as another branch."""
+    tx.meta.set(BACKUP_STATE_KEY, None)
+    tx.meta.set(BACKUP_PROOFS_KEY, None)
+
+
 def get_included_size(sizes: Mapping[str, int], name: str) -> int:
     """Return how much of a generation is accounted for by *sizes*."""
     if is_old_generation(name) and any(other > name and is_old_generation(other) for other in sizes):

@@ -2,7 +2,8 @@
 
 The damaged database is kept in `quarantine` until the operator deletes it. The new one is marked as restored from
 backup, so the node syncs with its peers before publishing and asks them to redeliver all its messages
-(protocol/spec/messaging.md).
+(protocol/spec/messaging.md). No peer has the orders of the shop's own site, so the backup from before the damage is
+kept until the operator has added its orders.
 """
 
 from __future__ import annotations
@@ -21,15 +22,16 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.node.p2p.join import restore_chain
+from coopnode.node.runtime.backups.state import forget_generations
 from coopnode.node.runtime.doctor import integrity_checks
 from coopnode.node.runtime.doctor.data_directory_checks import DoctorReport, get_peer_urls
-from coopnode.node.state import catalog_history, high_water_mark, own_records
+from coopnode.node.state import catalog_history, catalog_merge, high_water_mark, own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.high_water_mark import HighWaterMark
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.state.publisher import RECOVER_SINCE_KEY, RESTORED_AT_KEY
 from coopnode.node.storage import StorageError, Transaction, instance_ids, open_database, salvage
-from coopnode.node.storage.integrity import iter_corrupt_streams, iter_intact_records
+from coopnode.node.storage.integrity import iter_corrupt_streams, iter_intact_records, list_garbled_settings
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.governance import blocks
@@ -40,6 +42,11 @@ DATABASE_SUFFIXES = ("", "-wal", "-shm")
 """The file name suffixes of a SQLite database."""
 REDELIVER_ALL_SINCE_MS = 100_000
 """Requesting redelivery since this time covers all messages."""
+_PRIVATE_DATA_ADVICE = (
+    "Other members do not have your own site's orders. Once the node has reached your backup, it asks you to add "
+    "them with `coopnode recover`. If settings, users or other records are damaged, enter them again or, before you "
+    "start the node, restore the whole backup with `coopnode restore --from ADDRESS`."
+)
 
 
 class RepairResult(Struct, frozen=True):
@@ -57,7 +64,7 @@ def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: En
     Raises NodeError or StorageError, leaving the directory unchanged.
     """
     damaged = {result.component for result in report.results if result.is_repairable}
-    messages = []
+    messages: list[str] = []
     if damaged - {"index"} and config.load_config(data_dir.config).database_url:
         raise NodeError("This node uses PostgreSQL, which the doctor cannot repair. Restore a backup.")
     if damaged - {"index"}:
@@ -65,7 +72,8 @@ def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: En
             raise NodeError("The database cannot be repaired until the key file can be opened. Fix that first.")
         _check_free_space(data_dir)
         summary, set_aside_dir = _rebuild_database(data_dir, report.keys.identity.member_id, env)
-        messages.append(summary)
+        messages += (result.message for result in report.errors if result.is_repairable)
+        messages += (summary, _PRIVATE_DATA_ADVICE)
         messages += _recover_chain(data_dir, report.keys, env)
         messages.append(
             f"The damaged database was moved to {set_aside_dir}. Delete it once you are sure that nothing is missing."
@@ -99,7 +107,7 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
     salvage.pad_truncated_file(data_dir.database)
     try:
         salvaged = salvage.salvage_database(data_dir.database, new_path)
-        summary = f"Salvaged {salvaged.total():,} database rows. The rest will be recovered from other members' nodes."
+        summary = f"Salvaged {salvaged.total():,} database rows. The node will fetch what other members have."
     except StorageError:
         if new_path.exists() and data_dir.get_free_bytes() < 1_000_000:
             raise
@@ -145,6 +153,9 @@ def _swap_database(data_dir: DataDirectory, new_path: Path, env: Environment) ->
 
 def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> None:
     """Remove invalid data from the new database and mark it as restored."""
+    for name in list_garbled_settings(tx):
+        tx.meta.set(name, None)
+    forget_generations(tx)
     salvage.delete_orphans(tx)
     bundle = tx.blocks.get_genesis()
     if bundle is None:
@@ -160,7 +171,9 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     for table, rowids in corrupt_rowids.items():
         salvage.delete_signed_rows(tx, table, rowids)
     _reset_corrupt_catalogs(tx, own_id)
-    salvage.schedule_reprocessing(tx, env.now_ms())
+    # The stock includes the sales whose messages are lost, so these must not be deducted when they come back.
+    catalog_merge.record_stock_merged(tx, env.now_ms())
+    salvage.schedule_reprocessing(tx, own_id, env.now_ms())
     nonce = tx.meta.get("store_nonce") or b""
     instance_ids.record_id(tx.meta, instance_ids.STORE_NONCES_KEY, nonce)
     tx.meta.set("store_nonce", None)

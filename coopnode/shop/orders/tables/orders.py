@@ -551,6 +551,10 @@ class OrderTable(FeatureTable):
             rows,
         )
 
+    def list_threads_with_reservations(self) -> list[bytes]:
+        """Return the orders that have reserved or sold any stock."""
+        return self._list(bytes, "SELECT DISTINCT thread FROM stock_reservations")
+
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
         return self._list(
