@@ -24,6 +24,7 @@ from tests.modules.companies.company_environment import ADMIN, CompanyEnvironmen
 from tests.modules.rfqs.quoting import FLOUR_LINE, get_quote_id, quote, send, view
 from tests.support.admin_session import log_in_admin, log_in_as
 from tests.support.html_pages import parse_page
+from tests.support.offline_cli import open_offline_cli
 from tests.support.order_emails import render_seller_email
 from tests.support.order_environment import ADDRESS, FLOUR, run
 from tests.support.rpc import rpc
@@ -181,6 +182,16 @@ def test_late_address_does_not_order_a_quote_that_was_revised_meanwhile(env: Com
         env.shop.post.retry_now(name)
     env.shop.post.deliver_all()
     assert env.shop.view_order("bert", order)["status"] == "quoted"
+
+
+def test_order_list_has_a_request_unless_a_status_excludes_it(env: CompanyEnvironment) -> None:
+    request = ask(env, "5 flour")
+    env.shop.buy(price_limit=None)  # This quote is never ordered.
+    anna = open_offline_cli(env.shop.net, "anna")
+    assert [order["id"] for order in anna.run_json("order", "list")["orders"]] == [request]
+    assert request[:8] in anna.invoke("order", "list").stdout
+    assert anna.run_json("order", "list", "--status", "placed")["orders"] == []
+    assert anna.run_json("order", "list", "--status", "quotes")["total"] == 2
 
 
 async def test_request_is_listed_and_its_order_waits_for_the_seller(env: CompanyEnvironment) -> None:

@@ -62,7 +62,8 @@ def list_orders(state: CliContext, /, *, purchases: bool, limit: int, **criteria
     """List orders, starting with those that need your action."""
     # Most quotes of a seller are abandoned carts, whereas a buyer is waiting for each of theirs.
     query = _parse_query(criteria, "all" if purchases or criteria["needs_action"] else "placed")
-    response = state.execute(query.to_request(ListOrders, side=BUYER if purchases else SELLER, limit=limit))
+    side = BUYER if purchases else SELLER
+    response = state.execute(query.to_request(ListOrders, side=side, limit=limit, with_requests=not criteria["status"]))
     output.exit_if_json(response)
     if not response.orders:
         hint = "" if purchases else " For what you have bought, add --purchases."
