@@ -23,7 +23,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger.accounts import Account
 from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.periods import get_month
+from coopnode.shop.ledger.periods import get_month, get_month_end
 
 TAXED_ON_PAYMENT = frozenset({*EU_COUNTRIES, "AU", "CA", "CH", "GB", "IM", "LI", "MC", "NZ", "SG", "XI", "ZA"})
 """Where an advance is known to bear tax, as under Directive 2006/112/EC, Article 65. Not so in the US or Norway."""
@@ -56,26 +56,32 @@ def iter_advances(
     *,
     name_rates: RateNamer,
 ) -> Iterator[LedgerEntry]:
-    """Yield the changes, from month to month, in what is paid but not yet supplied.
+    """Yield the changes in what is paid but not yet supplied.
+
+    An advance is booked at the month's end if it is open then, and cleared on the day when it is used. No entry thus
+    depends on later days, which would move it out of an export that was already taken.
 
     *booked* has the sale's entries in its currency, closed ones included. *base* has the seller's country.
     """
     adjusted = [entry for entry in booked if entry.account is Account.ADVANCES]
     sales = [entry for entry in booked if entry.is_sale]
     event_days = [to_date(event.message.sent_at_ms, rules.zone) for event in order.history]
-    days = sorted(max(open_day, day) for day in (*event_days, *(entry.day for entry in sales)))
-    for last_day in {get_month(day): day for day in days}.values():
+    days = {max(open_day, day) for day in (*event_days, *(entry.day for entry in sales))}
+    month_ends = {get_month_end(get_month(day)) for day in days}
+    for last_day in sorted(days | month_ends):
         until = [entry for entry in sales if entry.day <= last_day]
+        paid_minor = max(0, -_get_debt_minor(until))
+        if last_day not in month_ends and paid_minor >= sum(entry.gross_minor for entry in adjusted):
+            continue
         target = []
-        if (paid_minor := -_get_debt_minor(until)) > 0:
+        if paid_minor:
             agreed = _list_agreed(order, sum(day <= last_day for day in event_days), base)
             charges = (*name_rates(agreed), *(-entry for entry in until))
             unsupplied = _sum_by_tax(_as_advance(entry, rules) for entry in charges)
             target = _take(unsupplied, paid_minor)
-        day = max((entry.day for entry in until if get_month(entry.day) == get_month(last_day)), default=last_day)
         for change in _sum_by_tax((*target, *(-entry for entry in adjusted))):
             kind = "advance" if change.gross_minor > 0 else "advance_cleared"
-            adjusted.append(_build_adjustment(change, kind, Account.ADVANCES, max(day, open_day)))
+            adjusted.append(_build_adjustment(change, kind, Account.ADVANCES, last_day))
             yield adjusted[-1]
 
 
