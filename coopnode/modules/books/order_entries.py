@@ -13,16 +13,17 @@ from coopnode.common.i18n import to_date, to_entered_date
 from coopnode.modules.books.tax_dates import DatedQuantity
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
-from coopnode.protocol.catalog.records import SERVICE
+from coopnode.protocol.catalog.records import DIGITAL, SERVICE
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import OrderTotal, TaxCategory, TaxRate, TaxSubtotal, get_tax_rate
 from coopnode.shop.invoices import archive, collective, tax_ids
-from coopnode.shop.invoices.models import DocumentTax
+from coopnode.shop.invoices.models import DocumentParty, DocumentTax
 from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.periods import get_month
 from coopnode.shop.payments import purchases, status
+from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES, format_place
 
 
 def iter_entries(
@@ -103,9 +104,12 @@ def _iter_document_entries(
     body = issued.body
     corrections = {}
     issuing_zone = zone
+    destination = ""
     if document := archive.find_invoice(tx, issued):
         other = document.seller if base.is_purchase else document.buyer
         issuing_zone = document.zone
+        if document.seller.country in REGIONAL_TAX_COUNTRIES and not base.is_purchase:
+            destination = _find_destination(order, document.seller)
         base = replace(base, party=other.name, party_vat_id=other.vat_id)
         corrections = collective.get_tax_corrections(document, base.order_id)
         # The seller's file is not checked, and rounding explains at most one minor unit for each order.
@@ -120,12 +124,24 @@ def _iter_document_entries(
     for tax, entry in iter_subtotals(order, issued.total, base, body.get("seller", {}).get("country", "")):
         correction = corrections.pop(DocumentTax(tax.category, Decimal(entry.tax_percent)), 0)
         rest = replace(entry, tax_minor=entry.tax_minor + correction, rounding_minor=entry.rounding_minor - correction)
+        if tax.category in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE) and not rest.named_taxes:
+            rest = replace(rest, destination=destination)
         *earlier, (last_day, _) = _divide_by_month(issued, tax, rest.gross_minor, quantities, zone)
         for day, gross_minor in earlier:
             part = rest.take(gross_minor)
             rest -= part
             yield replace(part, day=day)
         yield replace(-rest if issued.credited_invoice else rest, day=last_day)
+
+
+def _find_destination(order: OrderState, seller: DocumentParty) -> str:
+    """Return the place to which an order's goods were sent, or else the shop's, such as "US-TX"."""
+    request = order.request or {}
+    is_shipped = (order.shipping_method or {}).get("kind") == ShippingKind.SHIP
+    is_digital = any(line.quoted.get("fulfillment") == DIGITAL for line in order.lines)
+    if (is_shipped or is_digital) and "country" in request:
+        return format_place(request["country"], request.get("region", ""))
+    return format_place(seller.country, seller.region)
 
 
 def _divide_by_month(

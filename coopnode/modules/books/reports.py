@@ -278,7 +278,10 @@ def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
         for tax in entry.taxes if entry.tax_category != "G" else ():
-            amounts = sums[tax.place, tax.name, entry.currency]
+            # A cutoff has the fields of its order's first document, whatever its own tax is.
+            is_untaxed = not (entry.named_taxes or entry.tax_minor)
+            place = entry.destination if entry.destination and is_untaxed else tax.place
+            amounts = sums[place, tax.name, entry.currency]
             amounts[_classify_sale(entry, tax)] -= sum_postings([entry], *_NET.accounts)
             amounts["tax"] += tax.tax_minor
     titles = {

@@ -73,6 +73,8 @@ class LedgerEntry(Struct, frozen=True, omit_defaults=True):
     """The month of the member's statement that has it, whenever it is booked; 0 for none."""
     exemption: str = ""
     """Why some tax is not charged, such as the number of the customer's certificate."""
+    destination: str = ""
+    """The state, province or foreign country of a US or Canadian shop's exempt sale, if no named tax tells it."""
 
     @property
     def is_opening(self) -> bool:

@@ -19,7 +19,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
-from tests.modules.books.bookkeeping import report
+from tests.modules.books.bookkeeping import complete, report
 from tests.shop.taxes import sample_shops
 from tests.shop.taxes.sample_shops import buy, charge, get_day, invoice, move_shop
 from tests.support.order_environment import OrderEnvironment, run
@@ -92,6 +92,43 @@ def test_sale_without_a_local_rate_is_reported(texas: OrderEnvironment) -> None:
     warnings = run(texas, SetTaxRate, destination="US-TX", percent="0", name="Local", priority=2)["warnings"]
     assert sorted(row["values"]["name"] for row in warnings) == ["19", "5", "7", "clothing"], "classes without rows"
     assert "local tax" not in str(run(texas, GetBookReport, period=year)["warnings"])
+
+
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_exempt_shop_sees_its_sales_by_state(texas: OrderEnvironment, is_closed: bool) -> None:
+    run(texas, SetInvoiceSettings, exemption_reason="Small business")
+    for sku, where, method in (
+        ("drill", "US 77002", "parcel"),
+        ("drill", "US 95814", "parcel"),
+        ("drill", "US 95814", "pick-up"),
+        ("repair", "US 95814", "no-shipping"),
+        ("ebook", "US 10001", "no-shipping"),
+        ("drill", "DE 10115", "parcel"),
+    ):
+        order = buy(texas, sku, where, method)["id"]
+        texas.send_event("anna", order, "shipment", status="delivered")
+        texas.send_event("anna", order, "invoice")
+    period = f"{get_day(texas, 0)}..{get_day(texas, 0)}"
+    if is_closed:
+        texas.net.clock.tick(24 * 60)
+        run(texas, CloseBooks, period=period)
+    assert report(texas, "jurisdictions", period) == [
+        ("DE", "", 0, 11_000, 0),
+        ("US-CA", "", 0, 11_000, 0),
+        ("US-NY", "", 0, 10_000, 0),
+        ("US-TX", "", 0, 31_000, 0),
+    ]
+
+
+def test_return_to_an_exempt_shop_counts_in_the_province_of_its_sale(env: OrderEnvironment) -> None:
+    move_shop(env, "CA", "V6B 1A1", exemption_reason="Small supplier")
+    order = buy(env, "drill coat", "CA M5V 2T6")["id"]
+    env.send_event("anna", order, "shipment", status="delivered")
+    env.send_event("anna", order, "invoice")
+    env.send_event("anna", order, "receive_return", lines=[[0, 1]])
+    year = get_day(env, 0)[:4]
+    complete(env, year)
+    assert report(env, "jurisdictions", year) == [("CA-ON", "", 0, 11_000, 0)]
 
 
 def test_download_sold_at_the_counter_is_paid_in_cash(texas: OrderEnvironment) -> None:
