@@ -19,7 +19,6 @@ from coopnode.common.schemas import Json
 from coopnode.modules.storefronts import section_text, views
 from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
 from coopnode.modules.storefronts.schemas import StorefrontSchema
-from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.categories.tree import parse_category_id
 from coopnode.node.catalog.listing_views import ListingView, ProductCard, require_price
 from coopnode.node.catalog.models import ProductGrouping, SearchQuery
@@ -35,7 +34,7 @@ from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.products.pages.catalog import format_listing_card, format_products
+from coopnode.shop.products.pages.catalog import format_listing_card, format_products, list_shown_shipping
 from coopnode.shop.products.search_urls import list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor
 from coopnode.shop.site.identity import get_identity
@@ -177,7 +176,7 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
             "total": results.total + len(curated_matches),
             "cursor": results.cursor,
             "seller": catalog.get_member(member_id),
-            "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+            "shipping_methods": list_shown_shipping(tx, node.context, member_id),
         }
 
     return build

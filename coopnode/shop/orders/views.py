@@ -123,6 +123,7 @@ def build_order_view(
     is_written_off = side is OrderSide.SELLER and write_offs.is_written_off(mailbox.tx, thread_id, order)
     if is_written_off:
         payment = replace(payment, status=write_offs.WRITTEN_OFF)
+    seller_terms = SellerTerms(mailbox.tx, mailbox.context, get_party_member_id(order.seller))
     joint_payment = _build_joint_payment(mailbox.tx, mailbox.context, order, catalog)
     if payment.status == "refunded" and order.returned_minor and joint_payment and joint_payment.balance_due.minor < 0:
         payment = replace(payment, status="refund_due")  # It is approved, but the collector has yet to pay it.
@@ -160,7 +161,7 @@ def build_order_view(
         is_rfq="rfq" in request,
         requested_items=_list_requested_items(catalog, seller_id, order),
         wanted_items=buy_again.list_wanted_items(order),
-        lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
+        lines=[_build_line(number, line, order, seller_terms) for number, line in enumerate(order.lines)],
         discounts=amendment_views.list_discounts(order),
         pending_amendment=None
         if pending is None
@@ -449,7 +450,7 @@ def _build_tax_rates(total: OrderTotal, currency: str) -> list[schemas.TaxRateTo
     ]
 
 
-def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.OrderLineView:
+def _build_line(number: int, line: OrderLine, order: OrderState, seller: SellerTerms) -> schemas.OrderLineView:
     quoted = line.quoted
     quantity = order.get_billable_quantity(line)
     return schemas.OrderLineView(
@@ -467,7 +468,7 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.Orde
         discounts=list(quoted.get("discounts", ())),
         tier_quantity=quoted.get("tier_quantity"),
         tax_bp=decode_decimal(quoted["tax_bp"]) if "tax_bp" in quoted else None,
-        tax_included=not has_tax_added(quoted),
+        tax_included=not has_tax_added(quoted) or ("tax_bp" not in quoted and seller.charges_no_tax),
         ordered=line.ordered,
         supplied=line.supplied,
         max_quantity=amendments.get_max_quantity(line),

@@ -25,7 +25,9 @@ from coopnode.shop.orders.rpc_schemas import CreateOrder, PreviewOrder
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, ListTaxRates, RemoveTaxRate, SetTaxRate
 from tests.shop.taxes import sample_shops
 from tests.shop.taxes.sample_shops import HEADER, TEXAS_RATES, buy, charge, get_day, move_shop
+from tests.support.html_pages import parse_page
 from tests.support.order_environment import OrderEnvironment, run
+from tests.support.served_members import serve_member
 
 env = sample_shops.env
 texas = sample_shops.texas
@@ -108,6 +110,26 @@ def test_cart_announces_tax_only_until_the_shop_is_exempt(texas: OrderEnvironmen
     limit = {"max_total_minor": 10_000, "currency": "USD"}
     order = texas.view_order("anna", texas.buy(("ebook", 1), customer={"name": "Bert"}, price_limit=limit))
     assert (order["status"], order["taxes"]) == ("accepted", []), "digital goods need no address either"
+
+
+@pytest.mark.parametrize("site", ["anna", "bert"])
+@pytest.mark.parametrize("reason", ["", "Small business"])
+async def test_shipping_is_plus_tax_unless_the_shop_is_exempt(texas: OrderEnvironment, site: str, reason: str) -> None:
+    run(texas, SetInvoiceSettings, exemption_reason=reason)
+    seller = texas.net["anna"].member_id.hex()
+    async with serve_member(texas.net, site) as node:
+        for path in (f"/listing/{seller}/drill", f"/members/{seller}"):
+            text = parse_page(await node.get(path)).text
+            assert "$10.00" in text
+            assert ("$10.00 plus tax" in text) is (not reason)
+
+
+def test_order_announces_no_tax_if_the_shop_is_exempt(texas: OrderEnvironment) -> None:
+    taxed = buy(texas, "drill", "US 77002")["id"]
+    run(texas, SetInvoiceSettings, exemption_reason="Small business")
+    exempt = buy(texas, "drill", "US 77002")["id"]
+    for name in ("anna", "bert"):
+        assert [texas.view_order(name, order)["lines"][0]["tax_included"] for order in (taxed, exempt)] == [False, True]
 
 
 def test_default_rate_applies_only_in_the_own_state(env: OrderEnvironment) -> None:

@@ -5,6 +5,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import starmap
@@ -37,6 +38,7 @@ from coopnode.node.server.headers import HOME_PAGE_KEY
 from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.shop.cart.models import CartItem, ShoppingCart
@@ -226,7 +228,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             "home_site": get_home_site(tx, node, catalog, member_id),
             "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
-            "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+            "shipping_methods": list_shown_shipping(tx, node.context, member_id),
             "offers_pickup": shipping_terms.offers_pickup(tx, member_id),
             "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
         }
@@ -244,7 +246,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "logo": profile.get("logo"),
                 "country": profile.get("country", ""),
                 "badges": catalog.list_badges(bytes.fromhex(member)),
-                "shipping_methods": shipping_terms.list_shipping_terms(tx, bytes.fromhex(member)),
+                "shipping_methods": list_shown_shipping(tx, node.context, bytes.fromhex(member)),
                 "distance_m": distances.get(member),
             }
             for member, profile in profiles.items()
@@ -305,7 +307,7 @@ def build_shop_page(services: WebServices, tx: Transaction, catalog: CatalogRead
         "home_site": get_home_site(tx, services.node, catalog, member_id),
         "testimonials": testimonials.serialize_published_testimonials(tx, context, catalog, member_id),
         "membership": context.require_state().members[member_id],
-        "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+        "shipping_methods": list_shown_shipping(tx, context, member_id),
     }
 
 
@@ -427,6 +429,13 @@ def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
         "" if price is None else price["currency"],
         0 if price is None else get_gross_price_minor(listing) + listing.get("deposit_minor", 0),
     )
+
+
+def list_shown_shipping(tx: Transaction, context: NodeContext, member_id: bytes) -> list[shipping_terms.ShippingTerms]:
+    """Return a seller's published shipping methods as buyers see them: an exempt shop adds no tax to its fees."""
+    is_exempt = SellerTerms(tx, context, member_id).charges_no_tax
+    methods = shipping_terms.list_shipping_terms(tx, member_id)
+    return [dataclasses.replace(method, tax_included=True) if is_exempt else method for method in methods]
 
 
 def _add_tax(offer: ListingView, terms: SellerTerms) -> ListingView:
