@@ -361,11 +361,14 @@ def _iter_order_events(payment: OrderState, covered: Sequence[CoveredOrder]) -> 
         order = covered[index].order
         paid_ms, held_minor = find_oldest_funds(_iter_movements(payment, covered))
         yield order, _build_receipt(payment, order.receipt_minor + min(amount_minor, held_minor), paid_ms)
-    is_funded = usable_minor >= sum(share.unpaid_placed_minor for share in shares)
+    # The buyer is not asked to pay for an order with a shortage yet, so the others must not wait for its money.
+    placed_minor = sum(share.unpaid_placed_minor for share in shares)
+    short_minor = sum(row.share.unpaid_placed_minor for row in covered if status.is_held_for_stock(row.order))
     is_reported = payment.reported_paid_minor > payment.paid_minor
     first_paid = next((row.order for row in covered if row.order.receipt_minor), None)
     for _, order, share in covered:
         is_waiting = order.is_collected and order.status is OrderStatus.ORDERED
+        is_funded = usable_minor >= placed_minor - (0 if status.is_held_for_stock(order) else short_minor)
         if is_waiting and is_funded and share.unpaid_minor and not status.has_confirmed_funds(order):
             yield order, {"event": OrderEventKind.CONFIRM_FUNDS.value}
         if not share.takes_receipts:

@@ -32,6 +32,7 @@ from coopnode.shop.orders.seller_automation import require_recovered
 from coopnode.shop.orders.sending import send_event
 from coopnode.shop.orders.tables.orders import COLLECTOR_SIDE, OrderFilter, OrderTable
 from coopnode.shop.payments import recording, status
+from coopnode.shop.payments.joint import get_postponed_minor
 from coopnode.shop.payments.operations import refund_card_payment
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
@@ -121,6 +122,9 @@ def record_payment(
 ) -> schemas.JointPaymentView:
     """Record a buyer's payment by hand."""
     payment_id = _find_payment(tx, request.reference)
+    # The buyer may have paid before the shortage, or only for the other orders.
+    if not request.amount.strip() and get_postponed_minor(tx, recording.load_sale(tx, context, payment_id)):
+        raise InvalidInputError("An order of this payment has a shortage. Enter the amount that you have received.")
     _record(MessageBox(tx, context), payment_id, OrderEventKind.CONFIRM_PAYMENT, request)
     return views.build_payment(tx, context, payment_id)
 

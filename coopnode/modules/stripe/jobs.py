@@ -38,7 +38,7 @@ from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
-from coopnode.shop.payments import recording, status
+from coopnode.shop.payments import joint, recording, status
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.recording import ReportedTransaction
 
@@ -94,12 +94,13 @@ class StripeReconciler:
         gateway, is_test = await self._connect()
         if not is_test:  # a live key cannot see the pages that a test key has made
             links = [link for link in links if not link.is_test]
+        amount_minor = await self._load_amount_minor(order)
         sessions = []
         refunds = {}
         disputes = []
         for session_id in dict.fromkeys(link.payment_id for link in links):
             session = await asyncio.to_thread(gateway.get_session, session_id)
-            if session.state is SessionState.OPEN and not _is_payable(order, session):
+            if session.state is SessionState.OPEN and not _is_payable(order, session, amount_minor):
                 session = await asyncio.to_thread(gateway.expire_session, session_id)
             if session.state is SessionState.PAID and (is_test or session.is_test):
                 await self._write(_report_test_payment, task.thread_id, session_id)
@@ -137,10 +138,12 @@ class StripeReconciler:
             return
         if any(session.state is SessionState.PROCESSING for session in sessions):
             return  # another page would invite paying twice
+        if (amount_minor := await self._load_amount_minor(order)) <= 0:
+            return
         session = next((session for session in sessions if session.state is SessionState.OPEN), None)
         if session is None:
             title = f"{self._host.context.config.name} {order.number or (order.quote or {})['payment_reference']}"
-            page = task.thread_id.hex(), title, order.balance_due_minor, order.currency, self._get_return_url(order)
+            page = task.thread_id.hex(), title, amount_minor, order.currency, self._get_return_url(order)
             session = await asyncio.to_thread(gateway.create_session, *page)
         body: EventBody = {
             "event": OrderEventKind.PAYMENT_LINK.value,
@@ -218,15 +221,19 @@ class StripeReconciler:
 
         return await self._host.read(load)
 
+    async def _load_amount_minor(self, order: OrderState) -> int:
+        """Return what a payment page should charge."""
+        return order.balance_due_minor - await self._host.read(lambda tx: joint.get_postponed_minor(tx, order))
+
     async def _write(self, function: Callable[..., object], *args: Any) -> None:
         """Call `function(mailbox, *args)` in a write transaction."""
         await self._host.run_action(lambda tx: function(MessageBox(tx, self._host.context), *args))
 
 
-def _is_payable(order: OrderState, session: CheckoutSession) -> bool:
-    """Return whether an open page charges exactly what the order still needs."""
+def _is_payable(order: OrderState, session: CheckoutSession, amount_minor: int) -> bool:
+    """Return whether an open page charges exactly the amount that the order needs now."""
     is_chosen = status.get_payment_kind(order) is PaymentKind.STRIPE
-    return is_chosen and (session.amount_minor, session.currency) == (order.balance_due_minor, order.currency)
+    return is_chosen and (session.amount_minor, session.currency) == (amount_minor, order.currency)
 
 
 def _is_pending(refund: StripeRefund) -> bool:

@@ -498,6 +498,8 @@ def _iter_joint_payment(order: OrderView) -> Iterator[EmailSection]:
     lines = list(_describe_payment(order, joint))
     if joint.balance_due.minor < 0:
         lines = [_("Refund due: {price}", price=format_money(-joint.balance_due.minor, joint.balance_due.currency))]
+    if joint.asks_for_part:
+        lines.append(_("An order with a shortage is not included yet. You pay it once its total is known."))
     if pending_minor := joint.pending_refund.minor:
         price = format_money(pending_minor, joint.pending_refund.currency)
         lines.append(_("A refund of {price} is not included yet. It counts once the shop approves it.", price=price))

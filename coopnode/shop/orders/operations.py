@@ -67,6 +67,7 @@ from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME, is_physical
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import cash, recording
 from coopnode.shop.payments import status as payment_status
+from coopnode.shop.payments.joint import get_postponed_minor
 from coopnode.shop.payments.methods import is_suspect_account, require_known_method
 from coopnode.shop.payments.references import find_payment_references
 from coopnode.shop.payments.views import get_payee_account, get_payment_reference
@@ -603,7 +604,7 @@ def _route_collected_money(
     if (is_paid_directly or fields.keys() & {"method", "currency"}) and not is_routed:
         return fields
     if kind is OrderEventKind.REFUND:
-        amount_minor = fields.get("amount_minor") or _get_default_amount(order, kind)
+        amount_minor = fields.get("amount_minor") or _get_default_amount(mailbox.tx, order, kind)
         if amount_minor < 0:
             raise InvalidInputError("A refund through the collecting shop cannot be taken back.")
         if amount_minor > order.collected_minor:
@@ -756,7 +757,7 @@ def _get_default_fields(
         ):
             if fields.get("currency", order.currency) != order.currency:
                 raise InvalidInputError("Enter the amount in {currency}.", currency=fields["currency"])
-            return {"amount_minor": _get_default_amount(order, kind)}
+            return {"amount_minor": _get_default_amount(tx, order, kind)}
         case OrderEventKind.CANCEL if not fields.get("restock", True):
             goods = ((n, line) for n, line in enumerate(order.lines) if not is_deposit(line.quoted))
             return {"lines": [[n, encode_decimal(line.unfulfilled)] for n, line in goods if line.unfulfilled]}
@@ -769,13 +770,14 @@ def _get_default_fields(
             return {}
 
 
-def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
+def _get_default_amount(tx: Transaction, order: OrderState, kind: OrderEventKind) -> int:
     """Return the outstanding amount for a payment or refund. Raises InvalidInputError if there is none."""
     if kind is OrderEventKind.REFUND:
         remaining_minor = -order.balance_due_minor
     elif kind is OrderEventKind.REPORT_PAYMENT:
         # The buyer has paid what they were asked for, which after a partial invoice is less than the balance.
         due_minor = payment_status.get_amount_due_minor(order) or order.balance_due_minor
+        due_minor -= get_postponed_minor(tx, order)
         remaining_minor = due_minor + order.paid_minor - order.reported_paid_minor  # Unconfirmed reports count too.
     elif payment_status.is_joint_payment(order):  # Its receipts are final, so the buyer's word is not enough.
         remaining_minor = order.balance_due_minor

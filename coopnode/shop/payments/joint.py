@@ -37,6 +37,18 @@ def get_due_ms(tx: Transaction, payment: OrderState) -> int | None:
     return min(filter(None, map(status.get_due_ms, _load_collected_orders(tx, payment))), default=None)
 
 
+def get_postponed_minor(tx: Transaction, payment: OrderState) -> int:
+    """Return the part of a joint payment's balance that the buyer is not asked for yet; 0 for any other order.
+
+    That is the price of the orders with a shortage. They stay in the balance, so that money which is already on its way
+    still pays them. A payment in person is collected only once, and so in full.
+    """
+    if not status.is_joint_payment(payment) or status.is_paid_in_person(payment):
+        return 0
+    short_orders = filter(status.is_held_for_stock, _load_collected_orders(tx, payment))
+    return max(0, min(payment.balance_due_minor, sum(order.balance_due_minor for order in short_orders)))
+
+
 def get_pending_refund_minor(tx: Transaction, payment: OrderState) -> int:
     """Return what a joint payment's orders no longer need, and their sellers have not refunded yet."""
     orders = _load_collected_orders(tx, payment)

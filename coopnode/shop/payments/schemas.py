@@ -144,6 +144,11 @@ class JointPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     pending_refund: Annotated[PriceSchema, describe_field("Credited to the balance once the sellers approve it.")]
     payment: OrderPaymentSchema
 
+    @property
+    def asks_for_part(self) -> bool:
+        """Whether the amount due leaves out an order with a shortage."""
+        return self.payment.amount_due is not None and self.payment.amount_due.minor < self.balance_due.minor
+
 
 class TransferFileRequest(ApiRequest, frozen=True, kw_only=True):
     """The buyer's account, from which a checkout's bank transfers are paid. It is not stored."""

@@ -411,7 +411,7 @@ def is_held_for_tax(order: OrderState) -> bool:
 
 def is_held_for_stock(order: OrderState) -> bool:
     """Return whether the seller has announced a shortage, and has yet to say what they can supply."""
-    if order.status is not OrderStatus.ORDERED or order.is_collected:  # A joint payment does not wait for one order.
+    if order.status is not OrderStatus.ORDERED or has_confirmed_funds(order):  # Its collector has been paid.
         return False
     comments = iter_events(order, OrderEventKind.COMMENT)
     return any(event.side is OrderSide.SELLER and event.body.get("text") == RUN_SHORT for event in comments)

@@ -14,6 +14,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.invoices.bank_details import parse_bic, parse_iban
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.payments import pain
+from coopnode.shop.payments.joint import get_postponed_minor
 from coopnode.shop.payments.pain import PaymentInstruction, PaymentParty
 from coopnode.shop.payments.rpc_schemas import TransferFile, TransferView
 from coopnode.shop.payments.views import build_payment_view
@@ -44,7 +45,7 @@ def build_transfer_file(
     digest = hashlib.sha256(debtor.iban.encode())
     for thread_id in dict.fromkeys(thread_ids):
         order = load_order(tx, thread_id)
-        payment = build_payment_view(order, now_ms)
+        payment = build_payment_view(order, now_ms, get_postponed_minor(tx, order))
         number = order.number or thread_id.hex()[:8]
         if payment.account is None or not payment.account.iban or payment.amount_due is None:
             continue

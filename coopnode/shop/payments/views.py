@@ -26,13 +26,14 @@ LINK_DELAY_MS = 30_000
 """How long the buyer waits for a payment link before being told that something is wrong."""
 
 
-def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
-    """Return an order's payment status with instructions for paying the rest."""
-    amount_minor = 0 if status.is_too_early_to_pay(order) else status.get_amount_due_minor(order)
+def build_payment_view(order: OrderState, now_ms: int, postponed_minor: int = 0) -> schemas.OrderPaymentSchema:
+    """Return an order's payment status with instructions for paying the rest, except for *postponed_minor*."""
+    due_minor = 0 if status.is_too_early_to_pay(order) else status.get_amount_due_minor(order)
+    amount_minor = max(0, due_minor - postponed_minor)
     due_ms = status.get_due_ms(order)
     method = order.payment_method or {}
     account = get_payee_account(order)
-    link_status, url = _get_link(order, now_ms)
+    link_status, url = _get_link(order, order.balance_due_minor - postponed_minor, now_ms)
     is_early = status.is_awaiting_handover(order) and not status.is_joint_payment(order)
     if is_early or not any(_names_account(event) for event in _list_since_revocation(order)):
         account = None
@@ -44,7 +45,7 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
         due_ms=due_ms,
         amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
         awaits_tax=status.is_held_for_tax(order),
-        awaits_stock=status.is_held_for_stock(order),
+        awaits_stock=status.is_held_for_stock(order) or 0 < due_minor <= postponed_minor,
         reference=get_payment_reference(order),
         is_collected=order.is_collected,
         shared_invoice=shared.number if (shared := status.find_shared_invoice(order)) else "",
@@ -66,7 +67,7 @@ def build_joint_payment_view(
     tx: Transaction, payment: OrderState, collector_name: str, now_ms: int
 ) -> schemas.JointPaymentSchema:
     """Return a joint payment with instructions for paying the rest."""
-    view = build_payment_view(payment, now_ms)
+    view = build_payment_view(payment, now_ms, joint.get_postponed_minor(tx, payment))
     due_ms = joint.get_due_ms(tx, payment)
     pending_minor = joint.get_pending_refund_minor(tx, payment)
     if 0 < payment.balance_due_minor <= pending_minor and not joint.has_unpaid_order(tx, payment):
@@ -176,7 +177,7 @@ def _names_account(event: OrderEvent) -> bool:
     return event.kind is OrderEventKind.QUOTE
 
 
-def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
+def _get_link(order: OrderState, amount_minor: int, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
     if status.get_payment_kind(order) is not PaymentKind.STRIPE:
         url = (order.payment_method or {}).get("url", "")
         return "", (url if _is_in_force(order, OrderEventKind.QUOTE) else "")
@@ -185,7 +186,7 @@ def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus
         return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
     for link in status.list_payment_links(order)[-1:]:
         is_used = payments.has_payment(order, link.payment_id) or status.has_test_payment(order)
-        is_current = link.amount_minor == order.balance_due_minor and not is_used
+        is_current = link.amount_minor == amount_minor and not is_used
         if is_current and now_ms < link.until_ms and _is_in_force(order, OrderEventKind.PAYMENT_LINK):
             return "ready", link.url
     return "expired", ""

@@ -16,8 +16,11 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.notifications.content import render_text
+from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
@@ -130,3 +133,20 @@ class CollectingCoop(TradingYear):
             for row in sorted(summary["members"], key=lambda row: row["outstanding"]["minor"]):
                 if row["outstanding"]["minor"]:
                     self.run("cara", MarkStatementPaid, member=row["member_name"], period=month)
+
+
+def send_as_buyer(
+    coop: CollectingCoop, cart: JointCart, thread_id: str, kind: OrderEventKind, **fields: object
+) -> None:
+    coop.env.post.execute(
+        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, cart.token, thread_id, kind, fields)
+    )
+
+
+def render_confirmation(coop: CollectingCoop, token: str) -> str:
+    def build(tx: Transaction, context: NodeContext) -> str:
+        rows = checkout.list_checkout_orders(tx, context, token)
+        return render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
+
+    context = coop.env.net["bert"].context
+    return " ".join(context.database.read(build, context).split())

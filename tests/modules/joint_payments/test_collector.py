@@ -17,17 +17,12 @@ from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.node.runtime.backups import other_copy
 from coopnode.node.runtime.rpc_schemas import MergeOtherCopy
-from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.shop.cart import checkout
-from coopnode.shop.cart.checkout import list_checkout_orders
-from coopnode.shop.notifications.content import render_text
-from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders import handlers, loading
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.automatic_texts import RUN_SHORT
@@ -40,7 +35,7 @@ from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.treasury.rpc_schemas import GetStatement, MarkStatementPaid, RecordJournalEntry
 from tests.modules.bills.billing_coop import COOP_IBAN
 from tests.modules.books.bookkeeping import set_time
-from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart
+from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart, render_confirmation, send_as_buyer
 from tests.modules.stripe.card_shop import CardShop
 from tests.shop.orders.amending import amend
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
@@ -107,14 +102,6 @@ def test_seller_lowers_the_price_and_the_collector_pays_back(coop: CollectingCoo
 
 def erase(coop: CollectingCoop, cart: JointCart) -> None:
     coop.env.post.execute("bert", lambda tx, context: checkout.erase_guest_data(tx, context, cart.token))
-
-
-def send_as_buyer(
-    coop: CollectingCoop, cart: JointCart, thread_id: str, kind: OrderEventKind, **fields: object
-) -> None:
-    coop.env.post.execute(
-        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, cart.token, thread_id, kind, fields)
-    )
 
 
 @pytest.mark.parametrize("is_canceled", [False, True])
@@ -212,15 +199,6 @@ def test_buyer_is_not_told_that_they_have_canceled_an_expired_order(coop: Collec
     coop.env.post.run_maintenance("bert")
     emails = {email.subject: email.body["text"] for email in context.database.write(take_due_emails, context, "")}
     assert "not confirmed in time" in emails["Your order at anna was canceled."]
-
-
-def render_confirmation(coop: CollectingCoop, token: str) -> str:
-    def build(tx: Transaction, context: NodeContext) -> str:
-        rows = list_checkout_orders(tx, context, token)
-        return render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
-
-    context = coop.env.net["bert"].context
-    return " ".join(context.database.read(build, context).split())
 
 
 def test_email_about_a_changed_order_has_the_shortage_and_the_chosen_shipping(coop: CollectingCoop) -> None:
