@@ -14,7 +14,7 @@ import aiohttp
 import pytest
 from PIL import Image
 
-from coopnode.node.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock
+from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, ListInventory, SetStock
 from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.photos import make_png
@@ -241,3 +241,57 @@ async def test_open_editor_does_not_bring_back_a_deleted_variant_without_its_sto
     assert "This variant was deleted meanwhile." in refusal.text
     await submit(member, refusal, remove1="1")
     assert (await get_listing(member, "shirt-s"))["brand"] == "Loom"
+
+
+async def open_shirt(member: AdminSession) -> HttpResponse:
+    """Create a shirt in S and M for 20.00 each, and return its editor."""
+    options = {"option0": "Size", "new_values0": "S, M"}
+    blank = await member.get(EDITOR)
+    return await submit(
+        member, await submit(member, blank, title="Shirt", price0="20", command="add_variants", **options)
+    )
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"price1": "25", "gtin1": "4006381333931"},
+        {"price1": "25", "value1_0": "Medium"},
+        {"price1": "25", "option0": "Fit"},
+        {"price1": "25", "option1": "Color", "new_values1": "Red"},
+    ],
+    ids="-".join,
+)
+async def test_open_editor_undoes_no_change_from_another_tab(member: AdminSession, changes: dict[str, str]) -> None:
+    editor = await open_shirt(member)
+    await submit(member, editor, **changes)
+    changed = await get_listing(member, "shirt-m")
+    assert changed["price_minor"] == 2_500
+    await submit(member, editor, brand="Loom")
+    assert await get_listing(member, "shirt-m") == changed | {"brand": "Loom"}
+
+
+@pytest.mark.parametrize("sku", ["shirt-s", "shirt-m"])
+async def test_open_editor_undoes_no_change_that_takes_a_variant_off_its_table(member: AdminSession, sku: str) -> None:
+    editor = await open_shirt(member)
+    await member.node.perform(rpc(AddListing), sku=sku, listing=await get_listing(member, sku) | {"title": "Polo"})
+    changed = await get_listing(member, "shirt-m") | {"price_minor": 2_500}
+    await member.node.perform(rpc(AddListing), sku="shirt-m", listing=changed)
+    refusal = await submit(member, editor, price1="30")
+    assert "This variant was changed meanwhile." in parse_page(refusal, 400).text
+    assert (await submit(member, refusal)).status == 400
+    await submit(member, editor, brand="Loom")
+    assert await get_listing(member, "shirt-m") == changed
+    assert (await get_listing(member, "shirt-s"))["brand"] == "Loom"
+
+
+async def test_price_that_two_tabs_change_is_replaced_only_after_asking(member: AdminSession) -> None:
+    editor = await open_shirt(member)
+    await submit(member, editor, price1="25")
+    assert (await submit(member, editor, price1="25.00")).status == 200, "both tabs agree"
+    question = await submit(member, editor, price0="21", price1="22")
+    assert list_invalid_fields(question) == {"price1"}
+    assert "This was changed to '25.00' meanwhile." in parse_page(question, 400).text
+    assert (await get_listing(member, "shirt-m"))["price_minor"] == 2_500
+    await submit(member, question)
+    assert [(await get_listing(member, sku))["price_minor"] for sku in ("shirt-s", "shirt-m")] == [2_100, 2_200]

@@ -81,7 +81,7 @@ class ProductEditor:
         product.has_us_gallons = (await self._admin.execute(request, GetShopDefaults())).has_us_gallons
         errors = FormErrors()
         if before is not None:
-            product.keep_newer_values(before, set(form.get("shown", "").split()))
+            product.keep_newer_values(before, saved, set(form.get("shown", "").split()), errors)
         new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]
         product.add_option_values(new_values, errors)
         pending = {f"new_values{option}": text for option, text in enumerate(new_values) if errors}

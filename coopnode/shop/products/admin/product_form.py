@@ -8,7 +8,7 @@ so what an import has set on a single variant, such as its weight or image, is k
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count, product, takewhile
 from typing import Any
@@ -84,6 +84,34 @@ class VariantRow:
     sale_price: str = ""
     first_day: str = ""
     last_day: str = ""
+
+    def list_fingerprints(self) -> list[str]:
+        """See `ProductForm.list_fingerprints`."""
+        texts = {name: getattr(self, name) for name in _MERGED_FIELDS} | _name_texts("value", self.values)
+        return [_fingerprint(self.saved_sku, name, text) for name, text in texts.items()]
+
+    def keep_newer_values(self, current: VariantRow, shown: Collection[str]) -> dict[str, str]:
+        """Give each field that was not edited its *current* text. Return that text where both sides have edited."""
+        for option, (name, text) in enumerate(_name_texts("value", self.values).items()):
+            if _fingerprint(self.saved_sku, name, text) in shown:
+                self.values[option] = current.values[option]
+        conflicts = {}
+        for name in _MERGED_FIELDS:
+            entered = getattr(self, name)
+            text = getattr(current, name)
+            if _fingerprint(self.saved_sku, name, entered) in shown:
+                setattr(self, name, text)
+            elif shown and entered != text and _fingerprint(self.saved_sku, name, text) not in shown:
+                conflicts[name] = text
+        return conflicts
+
+    def is_edited(self, shown: Container[str]) -> bool:
+        """Return whether anything was entered for this variant since the form was opened."""
+        return (
+            self.is_removed
+            or self.quantity != self.saved_quantity
+            or any(fingerprint not in shown for fingerprint in self.list_fingerprints())
+        )
 
 
 class ProductImage(Struct, frozen=True):
@@ -180,11 +208,18 @@ class ProductForm:
 
     def list_fingerprints(self) -> list[str]:
         """Return a short hash of each saved field with its text, by which `keep_newer_values` knows it again."""
-        rows = ((row.saved_sku, name, getattr(row, name)) for row in self.rows for name in _MERGED_FIELDS)
-        return [_fingerprint(*entry) for entry in (*self.values.items(), *rows, ("images", str(self.images)))]
+        texts = self.values | _name_texts("option", self.options) | {"images": str(self.images)}
+        shared = [_fingerprint(name, text) for name, text in texts.items()]
+        return shared + [fingerprint for row in self.rows for fingerprint in row.list_fingerprints()]
 
-    def keep_newer_values(self, current: ProductForm, shown: Container[str]) -> None:
-        """Give each field that was not edited its *current* value, so that saving undoes no other change."""
+    def keep_newer_values(
+        self, current: ProductForm, saved_skus: Container[str], shown: Collection[str], errors: FormErrors
+    ) -> None:
+        """Give each field that was not edited its *current* value, so that saving undoes no other change.
+
+        *shown* has the fingerprints from when the form was opened. *saved_skus* are all variants of the product, also
+        those that *current* has no row for. A variant's field that was edited on both sides is added to *errors*.
+        """
         self.values |= {
             name: current.values[name].strip()
             for name, text in self.values.items()
@@ -192,10 +227,22 @@ class ProductForm:
         }
         if _fingerprint("images", str(self.images)) in shown:
             self.images = list(current.images)
-        saved = {row.saved_sku: row for row in current.rows}
-        for row, name in product(self.rows, _MERGED_FIELDS):
-            if row.saved_sku in saved and _fingerprint(row.saved_sku, name, getattr(row, name)) in shown:
-                setattr(row, name, getattr(saved[row.saved_sku], name))
+        for option, (name, text) in enumerate(_name_texts("option", self.options).items()):
+            if _fingerprint(name, text) in shown:
+                self.options[option] = current.options[option]
+        current_rows = {row.saved_sku: row for row in current.rows}
+        # A variant that no longer fits the table is edited on its own.
+        self.rows = [
+            row
+            for row in self.rows
+            if row.saved_sku in current_rows or row.saved_sku not in saved_skus or row.is_edited(shown)
+        ] or current.rows
+        for index, row in enumerate(self.rows):
+            if row.saved_sku in current_rows:
+                for name, text in row.keep_newer_values(current_rows[row.saved_sku], shown).items():
+                    errors[f"{name}{index}"] = Message(
+                        "This was changed to '{value}' meanwhile. Check your entry and save it again.", value=text
+                    )
 
     def add_option_values(self, entered: Sequence[str], errors: FormErrors) -> None:
         """Add a variant for each new combination. *entered* has comma-separated values for each option."""
@@ -250,11 +297,14 @@ class ProductForm:
         self._check_variants(errors)
         first = saved[before.rows[0].sku] if before else {}
         template = {name: value for name, value in first.items() if name not in ("gtin", "mpn", "price_tiers")}
+        editable_skus = {row.saved_sku for row in before.rows} if before else set()
         variants = []
         for index, row in enumerate(self.rows):
             if not row.is_removed:
                 if row.saved_sku and row.saved_sku not in saved:  # Saving would bring it back without its stock.
                     errors[f"row{index}"] = Message("This variant was deleted meanwhile. Remove it, and add it again.")
+                elif row.saved_sku and row.saved_sku not in editable_skus:
+                    errors[f"row{index}"] = Message("This variant was changed meanwhile. Open it from the list.")
                 listing = self._apply_changes(saved.get(row.saved_sku, template), changes, before)
                 variants.append(self._build_variant(index, listing, before, errors))
         if errors:
@@ -377,6 +427,10 @@ def format_listing(listing: Json) -> dict[str, str]:
         "tax_included": "1" if listing.get("tax_included", True) else "",
         "status": "published",
     }
+
+
+def _name_texts(prefix: str, texts: Sequence[str]) -> dict[str, str]:
+    return {f"{prefix}{index}": text for index, text in enumerate(texts)}
 
 
 def _fingerprint(*texts: str) -> str:
