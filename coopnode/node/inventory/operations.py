@@ -19,7 +19,7 @@ from coopnode.node.catalog.unit_prices import describe_sale_unit, format_listing
 from coopnode.node.inventory import product_states
 from coopnode.node.inventory import rpc_schemas as schemas
 from coopnode.node.inventory.price_schedules import SALE_FIELDS, add_net_default, get_amount, get_price, replace_price
-from coopnode.node.inventory.stock_changes import REFERENCE_BYTES, queue_changes
+from coopnode.node.inventory.stock_changes import queue_changes
 from coopnode.node.inventory.stock_input import format_quantity
 from coopnode.node.state import own_records, stock_ledger
 from coopnode.node.state.context import NodeContext
@@ -345,7 +345,7 @@ def get_stock_history(tx: Transaction, context: NodeContext, request: schemas.Ge
             quantity=format_quantity(row.after_milli),
             author=row.author,
             note=row.note,
-            order=row.reference.hex() if len(row.reference) > REFERENCE_BYTES else "",
+            order=row.reference.hex() if len(row.reference) > stock_ledger.REFERENCE_BYTES else "",
         )
         for row in rows[request.offset : request.offset + request.limit]
     ]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping
 from hashlib import sha256
 
@@ -14,15 +13,12 @@ from coopnode.common.money import format_milli
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node.inventory.hooks import stock_changed_here, sum_committed_stock
 from coopnode.node.inventory.rpc_schemas import ChangedStockLevel, ChangeStock, StockChange
-from coopnode.node.state import stock_ledger
+from coopnode.node.state import found_goods, stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.stock_ledger import ABSOLUTE_REASONS, StockCause, StockEdit, StockReason
+from coopnode.node.state.stock_ledger import ABSOLUTE_REASONS, REFERENCE_BYTES, StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
-
-REFERENCE_BYTES = 8
-"""Of an idempotency key's hash. An order's ID is longer."""
 
 
 def queue_changes(
@@ -78,20 +74,10 @@ def queue_changes(
     stock_ledger.record_edits(tx, included, context.env.now_ms())
     stock_ledger.queue_edits(tx, context, edits)
     if counted_at_ms:
-        _take_back_found_goods(tx, context, edits, levels, counted_at_ms)
+        for sku in dict.fromkeys(edit.sku for edit in edits if edit.delta_milli):
+            if found_goods.revise_found_goods(tx, context, sku, counted_at_ms):
+                levels[sku].quantity_milli = stock_ledger.load_quantity(tx, context, sku)
     return list(levels.values())
-
-
-def _take_back_found_goods(
-    tx: Transaction, context: NodeContext, edits: list[StockEdit], levels: Mapping[str, ChangedStockLevel], at_ms: int
-) -> None:
-    """Keep backdated goods from counting twice, and update their *levels*."""
-    arrived = Counter[str]()
-    for edit in edits:
-        arrived[edit.sku] += edit.delta_milli
-    for sku, arrived_milli in (+arrived).items():
-        stock_ledger.take_back_found_goods(tx, context, sku, at_ms, arrived_milli)
-        levels[sku].quantity_milli = stock_ledger.load_quantity(tx, context, sku)
 
 
 def load_committed(tx: Transaction, skus: list[str], at_ms: int | None = None) -> Mapping[str, int]:

@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from enum import StrEnum
-from itertools import pairwise
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -36,6 +35,8 @@ MAX_MOVEMENTS = 2_000
 PRUNE_INTERVAL = 100
 MAX_UNMERGED = 5
 """Once a product has this many movements, successive imports share one. Hourly feeds therefore add no rows."""
+REFERENCE_BYTES = 8
+"""Of an idempotency key's hash. An order's ID is longer."""
 _MANY_PRODUCTS = ""
 """In place of a SKU, for the imports that were not itemized."""
 
@@ -114,10 +115,12 @@ def load_deficit(tx: Transaction, sku: str, quantity_milli: int | None) -> int:
 
 def find_later_count(tx: Transaction, sku: str, at_ms: int, sender: str) -> StockMovementRow | None:
     """Return a product's latest movement, if the count that it passes on includes what happened at this time."""
-    for row in tx.stock_movements.list_latest(sku, 1):
-        if row.counted_at_ms > at_ms and not (sender and row.undated_count_by == sender):
-            return row
-    return None
+    return next((row for row in tx.stock_movements.list_latest(sku, 1) if is_counted(row, at_ms, sender)), None)
+
+
+def is_counted(row: StockMovementRow, at_ms: int, sender: str) -> bool:
+    """Return whether the count that a movement passes on includes what happened at this time."""
+    return row.counted_at_ms > at_ms and not (sender and row.undated_count_by == sender)
 
 
 def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_shelf_count: bool) -> int:
@@ -146,63 +149,6 @@ def sum_changes_since(tx: Transaction, sku: str, at_ms: int, sender: str, *, is_
             code="undated_change",
         )
     return total_milli
-
-
-def take_back_found_goods(tx: Transaction, context: NodeContext, sku: str, at_ms: int, arrived_milli: int) -> None:
-    """Undo the corrections that goods explain which arrived at this time, but were booked only now.
-
-    A correction adds what a sale has found on the shelf, so those goods would count twice. The caller publishes.
-    """
-    quantity_milli = load_quantity(tx, context, sku)
-    if quantity_milli is None or arrived_milli <= 0:
-        return
-    if not any(map(_is_correction, tx.stock_movements.list_since(sku, at_ms))):
-        return
-    found_milli = sum(milli for found_ms, milli in _load_found_goods(tx, sku).items() if found_ms > at_ms)
-    if explained_milli := min(found_milli, arrived_milli):
-        free_milli = quantity_milli - load_deficit(tx, sku, quantity_milli) - explained_milli
-        edit = StockEdit(
-            sku,
-            quantity_milli,
-            max(0, free_milli),
-            StockCause(StockReason.ADJUSTMENT),
-            [StockMovement(records.make_stock_key(sku), -explained_milli)],
-            deficit_milli=max(0, -free_milli),
-            counted_at_ms=at_ms,
-            is_correction=True,
-        )
-        queue_edits(tx, context, [edit])
-
-
-def _is_correction(row: StockMovementRow) -> bool:
-    return row.reason == StockReason.ADJUSTMENT and not row.delta_milli
-
-
-def _load_found_goods(tx: Transaction, sku: str) -> Counter[int]:
-    """Return the thousandths that corrections have added since the last count and that nothing explains, by time."""
-    found = Counter[int]()
-    rows = tx.stock_movements.list_since(sku, 0)
-    for previous, row in pairwise((StockMovementRow(sku, 0, 0, None, None, StockReason.BALANCE), *rows)):
-        if row.reason in ABSOLUTE_REASONS:
-            found.clear()
-        elif _is_correction(row):
-            at_ms = row.occurred_at_ms or row.at_ms
-            # Goods that cover a deficit were found too, although they do not raise the quantity.
-            previous_deficit_milli = 0 if row.before_milli else previous.deficit_milli
-            change_milli = row.change_milli + previous_deficit_milli - row.deficit_milli
-            if change_milli >= 0:
-                found[at_ms] += change_milli
-            else:
-                _deduct_earliest_finds(found, -change_milli, after_ms=at_ms)
-    return found
-
-
-def _deduct_earliest_finds(found: Counter[int], milli: int, *, after_ms: int) -> None:
-    """Replay a correction by `take_back_found_goods`."""
-    for found_ms in sorted(time_ms for time_ms in found if time_ms > after_ms):
-        part_milli = min(found[found_ms], milli)
-        found[found_ms] -= part_milli
-        milli -= part_milli
 
 
 def reduce_deficit(tx: Transaction, context: NodeContext, sku: str, milli: int, order_id: bytes) -> None:

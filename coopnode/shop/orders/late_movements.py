@@ -11,7 +11,7 @@ from coopnode.common import i18n
 from coopnode.common.authors import get_author
 from coopnode.common.inputs import parse_last_day_ms
 from coopnode.node.p2p.messaging.send_receive import load_thread
-from coopnode.node.state import stock_ledger
+from coopnode.node.state import found_goods, stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
@@ -57,17 +57,10 @@ def track_goods(
                 _correct_count(tx, context, row.sku, free_milli, author)
     if at_ms:
         for sku, rows in latest.items():
-            _date_movements(tx, context, sku, rows[0].number if rows else 0, min(at_ms, context.env.now_ms()))
-
-
-def _date_movements(tx: Transaction, context: NodeContext, sku: str, after_number: int, at_ms: int) -> None:
-    """Date a product's movements after this one. Goods that came back then may have been found and sold since."""
-    tx.stock_movements.set_occurred_at(sku, after_number, at_ms)
-    rows = [row for row in tx.stock_movements.list_since(sku, at_ms) if row.number > after_number]
-    arrived_milli = sum(row.delta_milli + row.committed_milli for row in rows)
-    if arrived_milli > 0 and not any(row.reason == StockReason.COUNT for row in rows):  # A count has included them.
-        stock_ledger.take_back_found_goods(tx, context, sku, at_ms, arrived_milli)
-        context.publish(tx)
+            occurred_at_ms = min(at_ms, context.env.now_ms())
+            tx.stock_movements.set_occurred_at(sku, rows[0].number if rows else 0, occurred_at_ms)
+            if found_goods.revise_found_goods(tx, context, sku, occurred_at_ms):
+                context.publish(tx)
 
 
 def is_counted_later(sku: str) -> bool:

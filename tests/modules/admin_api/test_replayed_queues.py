@@ -44,6 +44,14 @@ def build_request(step: Step, sku: str, orders: dict[str, str], at_ms: int) -> t
         "count": (*stock, {"quantity": step.quantity, "reason": "count"}),
         "total": (*stock, {"quantity": step.quantity}),
     }
+    requests |= {
+        "found sale": ("POST /orders", "occurred_at_ms", sale | {"is_handed_over": True, "correct_stock": True}),
+        "waste to zero": (
+            "POST /stock",
+            "counted_at_ms",
+            {"changes": [{"sku": sku, "delta": -step.quantity, "reason": "waste"}], "stop_at_zero": True},
+        ),
+    }
     route, time_field, body = requests[step.kind]
     return route, body | ({time_field: at_ms} if step.is_dated else {})
 
@@ -106,6 +114,40 @@ async def test_count_includes_earlier_movements_even_on_an_empty_shelf(market: O
             arrivals = list(range(len(queue)))
             assert await send_queue(market, shop, f"forward{number}", queue, arrivals) == expected, queue
             assert await send_queue(market, shop, f"reverse{number}", queue, arrivals[::-1]) == expected, queue
+
+
+@pytest.mark.parametrize("kind", ["waste to zero", "found sale", "shipment", "loss", "cancel", "receipt", "return"])
+@pytest.mark.parametrize("emptied_by", ["found sale", "waste to zero"])
+async def test_movement_from_before_the_shelf_was_emptied_leaves_what_came_after(
+    market: OrderEnvironment, kind: str, emptied_by: str
+) -> None:
+    """The shelf had 80 by the books, but 110 left it. Of the 50 that came later, open orders need their share."""
+    queue = [Step(kind, 2), Step(emptied_by, 110), Step("receipt", 50)]
+    committed = 18 if kind in ("shipment", "loss", "cancel") else 20
+    async with serve_shop(market) as shop:
+        for number, arrivals in enumerate((None, [1, 2, 0], [1, 0, 2])):
+            assert await send_queue(market, shop, f"sku{number}", queue, arrivals) == (50 - committed, committed)
+
+
+@pytest.mark.parametrize("emptied_by", ["found sale", "waste to zero"])
+async def test_late_receipt_explains_found_goods_only_after_late_waste(
+    market: OrderEnvironment, emptied_by: str
+) -> None:
+    queue = [Step("receipt", 70), Step("waste to zero", 2), Step(emptied_by, 110)]
+    async with serve_shop(market) as shop:
+        for number, arrivals in enumerate(itertools.permutations(range(3))):
+            level = await send_queue(market, shop, f"sku{number}", queue, list(arrivals))
+            assert level == (60 + 70 - 2 - 110, 20), arrivals
+
+
+@pytest.mark.parametrize("kind", ["found sale", "waste to zero"])
+async def test_late_movement_finds_no_goods_that_a_late_receipt_brings_in_time(
+    market: OrderEnvironment, kind: str
+) -> None:
+    """The shelf is never empty. It only seems so while the receipt is not booked."""
+    queue = [Step(kind, 40), Step("receipt", 70), Step("counter sale", 55)]
+    async with serve_shop(market) as shop:
+        assert await send_queue(market, shop, "oats", queue, [2, 0, 1]) == (60 - 40 + 70 - 55, 20)
 
 
 async def test_late_count_is_refused_after_an_undated_movement(market: OrderEnvironment) -> None:
