@@ -183,16 +183,23 @@ def record_contact(tx: Transaction, instance: bytes) -> None:
 
 def load_changes_since_fork(tx: Transaction, head: SignedHead) -> ChangesSinceFork:
     """Return the published changes that another branch's *head* does not include, or may not."""
-    heads = tx.own_heads
-    position = (
-        heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
-        or heads.find_by_prefix(head.instance[-PARENT_BYTES:])
-    )
-    if position:
+    if position := _find_named_fork(tx, head):
         return ChangesSinceFork(_load_changes(tx, position), doubtful=CatalogChanges())
-    position = heads.find_before(*head.version)
+    position = tx.own_heads.find_before(*head.version)
     doubtful = _load_changes(tx, _find_last_shared(tx) or position, until=position)
     return ChangesSinceFork(_load_changes(tx, position), doubtful)
+
+
+def find_fork(tx: Transaction, head: SignedHead) -> int:
+    """Return the position of our last head that a merge takes another branch's *head* to include."""
+    return _find_named_fork(tx, head) or tx.own_heads.find_before(*head.version)
+
+
+def _find_named_fork(tx: Transaction, head: SignedHead) -> int:
+    return (
+        tx.own_heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
+        or tx.own_heads.find_by_prefix(head.instance[-PARENT_BYTES:])
+    )
 
 
 def _find_last_shared(tx: Transaction) -> int:

@@ -10,13 +10,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
+import msgspec
+
 from coopnode.node.state import catalog_history, fork_report
-from coopnode.node.state.catalog_history import CatalogChanges, StockMovement
-from coopnode.node.storage import Transaction, instance_ids
+from coopnode.node.state.catalog_history import PARENT_BYTES, CatalogChanges, StockMovement
+from coopnode.node.storage import Transaction
 from coopnode.node.storage.trie.chunk_rows import hash_key
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.discounts import DISCOUNT, DISCOUNT_CODE
-from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.records import LISTING, POLICY, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement, TrieSync
@@ -41,8 +43,19 @@ _OFFER_COLLECTIONS = (
 _MAX_REPORTED_RECORDS = 100
 _DISTRUSTED_UNTIL_KEY = "offers_distrusted_until_ms"
 _STOCK_MERGED_UNTIL_KEY = "stock_merged_until_ms"
-_STOCK_MERGED_INSTANCE_KEY = "stock_merged_instance"
-"""Key in `meta`: the instance whose stock was merged last."""
+_MERGED_STOCK_KEY = "merged_stock_heads"
+"""Key in `meta`: the latest heads whose stock was merged, oldest first."""
+_MAX_MERGED_HEADS = 100
+
+
+class _MergedHead(msgspec.Struct, frozen=True, array_like=True):
+    """Another branch's head whose stock was merged."""
+
+    head_id: bytes
+    instance: bytes
+    version: StreamVersion
+    position: int
+    """That of our own last head before the merge."""
 
 
 class BranchDownload:
@@ -127,9 +140,11 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
     _keep_stock_limits(tx, head.stream, merged, now_ms)
     catalog_history.queue_derived_edits(tx, [(collection, key, value) for (collection, key), value in merged.items()])
     catalog_history.accept_until(tx, head.stream.number, head.version)
-    if head.stream.number == records.get_stream_number(STOCK):
+    if _has_stock(head):
         record_stock_merged(tx, head.version.rev // 1_000)
-        tx.meta.set(_STOCK_MERGED_INSTANCE_KEY, head.instance)
+        merged_head = _MergedHead(head.head_id, head.instance, head.version, tx.own_heads.get_last_position())
+        heads = [*_load_merged_heads(tx), merged_head]
+        tx.meta.set(_MERGED_STOCK_KEY, msgspec.msgpack.encode(heads[-_MAX_MERGED_HEADS:]))
 
 
 def record_stock_merged(tx: Transaction, until_ms: int) -> None:
@@ -142,27 +157,69 @@ def get_stock_merged_until_ms(tx: Transaction) -> int:
     return tx.meta.get_int(_STOCK_MERGED_UNTIL_KEY)
 
 
-def has_merged_third_copy(tx: Transaction, source: Transaction) -> bool:
-    """Return whether we have merged the stock of a copy that the database *source* knows nothing of.
+def _load_merged_heads(tx: Transaction) -> list[_MergedHead]:
+    encoded = tx.meta.get(_MERGED_STOCK_KEY)
+    return [] if encoded is None else msgspec.msgpack.decode(encoded, type=list[_MergedHead])
+
+
+def _has_stock(head: SignedHead) -> bool:
+    return head.stream.number == records.get_stream_number(STOCK)
+
+
+def may_undo_sales(tx: Transaction, source: Transaction, head: SignedHead) -> bool:
+    """Return whether merging the *head* of the database *source* may lose sales that our stock reflects."""
+    if not _has_stock(head):
+        return False
+    # The fork is a guess if that copy has restarted since. Unlike a peer's head, its database can refute the guess.
+    fork_id = tx.own_heads.get_id_until(head.stream.number, catalog_history.find_fork(tx, head))
+    return (fork_id is not None and not _includes(source, fork_id)) or _has_merged_third_copy(tx, source, head)
+
+
+def _includes(tx: Transaction, head_id: bytes) -> bool:
+    """Return whether a database has signed or merged this very head of the stock's stream."""
+    return tx.own_heads.contains(head_id) or any(merged.head_id == head_id for merged in _load_merged_heads(tx))
+
+
+def _has_merged_third_copy(tx: Transaction, source: Transaction, head: SignedHead) -> bool:
+    """Return whether we have merged the stock of a copy that neither precedes nor continues *source* and its *head*.
 
     A merge has only two sides, so it keeps the sales of just one of the other copies.
     """
-    instance = tx.meta.get(_STOCK_MERGED_INSTANCE_KEY)
-    if instance in (None, source.meta.get(_STOCK_MERGED_INSTANCE_KEY)):
+    position = source.own_heads.find_by_prefix(head.head_id)
+
+    def is_related(merged: _MergedHead) -> bool:
+        # An earlier instance of *source* proves nothing: another copy may have gone on with it after a backup.
+        continues = 0 < position <= source.own_heads.find_by_prefix(merged.instance[-PARENT_BYTES:])
+        return merged.instance == head.instance or continues or _includes(source, merged.head_id)
+
+    return not all(map(is_related, _load_merged_heads(tx)))
+
+
+def may_undo_earlier_merge(tx: Transaction, head: SignedHead) -> bool:
+    """Return whether a peer's *head*, whose history is unknown, may lack the stock that was merged last."""
+    heads = _load_merged_heads(tx)
+    if not heads or not _has_stock(head):
         return False
-    return instance not in instance_ids.get_recorded_ids(source.meta, instance_ids.RUN_IDS_KEY)
+    last = heads[-1]
+    if not catalog_history.has_version(tx, head.stream.number, last.version):
+        return False  # A repair has dropped the history, and fetches our own catalog again.
+    continues = head.instance == last.instance or last.head_id.startswith(head.instance[-PARENT_BYTES:])
+    return not continues and catalog_history.find_fork(tx, head) <= last.position
 
 
-def may_lack_sales(tx: Transaction, source: Transaction, head: SignedHead) -> bool:
+def may_lack_sales(tx: Transaction, source: Transaction, head: SignedHead, *, has_added_orders: bool) -> bool:
     """Return whether a known head's stock was neither signed nor merged here. Release 0.3 kept no record of either."""
-    has_stock = head.stream.number == records.get_stream_number(STOCK)
-    is_merged = head.version.rev // 1_000 <= get_stock_merged_until_ms(tx) and not has_merged_third_copy(tx, source)
-    return has_stock and not is_merged and not tx.own_heads.contains(head.head_id)
+    if not _has_stock(head) or _includes(tx, head.head_id):
+        return False
+    is_later = head.version.rev // 1_000 > get_stock_merged_until_ms(tx)
+    return (has_added_orders and is_later) or _has_merged_third_copy(tx, source, head)
 
 
 def report_stock(tx: Transaction, branch: BranchRecords) -> None:
-    """Ask the operator to check the stock that differs in a branch which cannot be merged."""
-    _report_names(tx, {records.split_stock_key(key)[0] for collection, key in branch if collection == STOCK})
+    """Ask the operator to check the stock that differs in a branch which cannot be merged, or is unpublished here."""
+    keys = {key for collection, key in branch if collection == STOCK}
+    keys.update(catalog_history.load_derived_edits(tx).digests.get(STOCK, ()))
+    _report_names(tx, {records.split_stock_key(key)[0] for key in keys})
 
 
 def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogChanges) -> None:

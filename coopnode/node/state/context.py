@@ -25,6 +25,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.node.state import (
     catalog_history,
+    catalog_merge,
     charter_presets,
     destination_settings,
     destinations,
@@ -558,6 +559,8 @@ class NodeContext:
         if self.publisher.halt_reason is None and catalog_history.is_wanted(tx, head):
             if self.publisher.get_own_head(tx) is None:  # Only the keys were recovered, and no settings.
                 self.config = recovered_currency.adopt_currency(self.data_dir, self.config, branch)
+            if catalog_merge.may_undo_earlier_merge(tx, head):
+                catalog_merge.report_stock(tx, branch)
             self.publisher.merge_branch(tx, head, branch)
         self.process_pending(tx)
 

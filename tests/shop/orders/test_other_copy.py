@@ -27,7 +27,7 @@ from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
 from coopnode.shop.cart import checkout
 from coopnode.shop.invoices import issuing
 from coopnode.shop.invoices.operations import export_document
-from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
+from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
 from coopnode.shop.orders import buyer_automation, catalog_versions
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.operations import load_order
@@ -161,6 +161,64 @@ def test_stock_is_named_if_three_copies_have_sold(market: OrderEnvironment, sour
         assert len(merge(market, source).orders) == 1
         assert database.read(fork_report.load_report).doubtful_records == named
     assert "conflicting_orders" in list_alerts(market)
+
+
+def list_stock_to_check(market: OrderEnvironment) -> list[str]:
+    return market.net["anna"].context.database.read(fork_report.load_report).doubtful_records
+
+
+@pytest.mark.parametrize("sources", [("original", "second"), ("second", "original")], ids="-".join)
+def test_stock_is_named_after_a_third_restore_from_one_file(market: OrderEnvironment, sources: tuple[str, str]) -> None:
+    file = write_file(market.net["anna"].context, market.net.path / "anna.backup")
+    for name, quantity in (("original", 3), ("second", 4)):
+        market.net.offline.add("anna")
+        sell(market, quantity)
+        restore_offline(market, file, name)
+    for source, named in zip(sources, ([], ["flour"]), strict=True):
+        assert len(merge(market, source).orders) == 1
+        assert list_stock_to_check(market) == named
+
+
+def test_stock_is_named_if_a_peer_has_a_third_copys_sales(market: OrderEnvironment) -> None:
+    market.net.offline.add("anna")
+    sell(market, 3)
+    boot_image(market)
+    meet_peers(market)
+    sell(market, 4)
+    market.net.restore("anna", "image")
+    start(market, "anna")
+    merge(market, "lost")
+    assert (get_stock(market)["flour"], list_stock_to_check(market)) == (47, [])
+    meet_peers(market)
+    assert list_stock_to_check(market) == ["flour"]
+
+
+def test_stock_is_named_if_a_restarted_copy_has_missed_sales_that_peers_know(market: OrderEnvironment) -> None:
+    sell(market, 3)
+    for _ in range(2):
+        market.net.stop("anna")
+        start(market, "anna")
+        meet_peers(market)
+    for quantity in (4, 5):
+        start(market, "image")
+        sell(market, quantity, "image")
+        market.net.stop("image")
+    merge(market, "image")
+    assert list_stock_to_check(market) == ["flour"]
+
+
+@pytest.mark.parametrize("sources", [("earlier", "lost"), ("lost", "earlier")], ids="-".join)
+def test_no_stock_is_named_for_two_states_of_one_copy(market: OrderEnvironment, sources: tuple[str, str]) -> None:
+    sell(market, 3)
+    market.net.back_up("anna", "earlier")
+    start(market, "anna")
+    sell(market, 2)
+    boot_image(market)
+    sell(market, 4)
+    for source in sources:
+        merge(market, source)
+    meet_peers(market)
+    assert (get_stock(market)["flour"], list_stock_to_check(market)) == (41, [])
 
 
 def test_order_canceled_by_its_buyer_there_and_by_its_seller_here_is_restocked_once(market: OrderEnvironment) -> None:
@@ -497,6 +555,29 @@ def test_receipt_issued_again_after_restoring_a_file_of_release_0_3_is_voided(
     state = net["anna"].context.database.read(load_order, bytes.fromhex(order))
     assert (len(state.invoices), len(state.credit_notes)) == (2, 1)
     assert state.invoiced_minor == state.total.total_minor == 500
+
+
+@pytest.mark.parametrize("meets_peers_first", [True, False])
+def test_restoring_a_file_of_release_0_3_repeats_no_automatic_invoice(
+    market: OrderEnvironment, *, meets_peers_first: bool
+) -> None:
+    net = market.net
+    net.run_operation("anna", rpc(SetInvoiceSettings), automatic=True)
+    order = market.buy(("flour", 2))
+    file = write_old_file(net["anna"].context, net.path)
+    env = net["anna"].context.env
+    act(market, order, "shipment")
+    (invoice,) = market.view_order("bert", order)["invoices"]
+    net.back_up("anna", "lost")
+    net.clock.tick()
+    restore.restore_old_file(file, None, DataDirectory(net.path / "anna"), env)
+    start(market, "anna")
+    if meets_peers_first:
+        meet_peers(market)
+    merge(market, "lost")
+    meet_peers(market)
+    for name in ("anna", "bert"):
+        assert [issued["number"] for issued in market.view_order(name, order)["invoices"]] == [invoice["number"]]
 
 
 def test_invoice_that_no_longer_fits_its_order_is_reported_and_stays_on_file(market: OrderEnvironment) -> None:

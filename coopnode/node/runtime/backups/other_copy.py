@@ -150,7 +150,7 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
                 _merge_catalog(tx, context, source, head)
             orders = list(chain.from_iterable(hooks.merge_orders.run(tx, context, source)))
             for head in _list_heads(source, context):
-                if orders and catalog_merge.may_lack_sales(tx, source, head):
+                if catalog_merge.may_lack_sales(tx, source, head, has_added_orders=bool(orders)):
                     catalog_merge.report_stock(tx, _compare_catalog(tx, source, head))
         except ProtocolError as error:
             raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
@@ -184,7 +184,7 @@ def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, h
     verify_head(head, coop.coop_id, load_all_keys(tx, source, coop, context.member_id))
     check_not_future(head, context.env.now_ms())
     differences = _compare_catalog(tx, source, head)
-    if catalog_merge.has_merged_third_copy(tx, source):
+    if catalog_merge.may_undo_sales(tx, source, head):
         catalog_merge.report_stock(tx, differences)
     context.publisher.notice_other_copy(tx, head.version.rev // 1_000)
     context.publisher.merge_branch(tx, head, differences)

@@ -42,6 +42,15 @@ class OwnHeadTable(Table):
         """Return the ID of the head that was signed last."""
         return self._get(bytes, "SELECT head_id FROM own_heads ORDER BY id DESC LIMIT 1")
 
+    def get_last_position(self) -> int:
+        """Return the position of the head that was signed last."""
+        return self._get_int("SELECT coalesce(max(id), 0) FROM own_heads")
+
+    def get_id_until(self, stream: int, position: int) -> bytes | None:
+        """Return the ID of a stream's last head up to a position."""
+        sql = "SELECT head_id FROM own_heads WHERE stream = ? AND id <= ? ORDER BY id DESC LIMIT 1"
+        return self._get(bytes, sql, (stream, position))
+
     def find_by_prefix(self, prefix: bytes) -> int:
         """Return the position of the last head whose ID starts with *prefix*."""
         sql = "SELECT coalesce(max(id), 0) FROM own_heads WHERE head_id BETWEEN ? AND ?"
