@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from benchmarks.simulator.network import ConnectionEndpoint
 from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.catchup import CatchUpExchange, SyncCheckpoint
-from coopnode.protocol.p2p.messages import DataRequest, PeerRequest
+from coopnode.protocol.p2p.messages import DataRequest, PeerRequest, StatusMessage
 from coopnode.protocol.p2p.session import PeerSession, SessionState
 
 NEVER_US = 1 << 62
@@ -45,6 +45,11 @@ class SimulatedConnection:
     store_nonce: bytes | None = None
     opened_us: int = NEVER_US
     is_admitted: bool = False
+    has_extra_place: bool = False
+    """Whether it was admitted although this node was full."""
+    first_neighbors_hash: bytes = b""
+    waiting_status: StatusMessage | None = None
+    """The peer's status, while a full node waits for its first NeighborsMessage."""
     visit_end_us: int = NEVER_US
     """When a short-lived anti-entropy connection closes, unless the peer sends another request first."""
     deadline_us: int = NEVER_US

@@ -164,6 +164,9 @@ class SimulatedNode(SimulatedHost):
                 self.handle_control_message(connection, message)
             case messages.StatusMessage():
                 self.sync.on_status(connection, message)
+            case messages.NeighborsMessage():
+                connection.first_neighbors_hash = connection.first_neighbors_hash or message.neighbors_hash
+                self.sync.resume_admission(connection)
             case messages.PongMessage():
                 if connection.probe is not None and message.nonce == connection.probe_nonce:
                     connection.probe(True)

@@ -11,24 +11,26 @@ from functools import partial
 from benchmarks.simulator.connection import NEVER_US, SimulatedCatchUp, SimulatedConnection
 from benchmarks.simulator.gossip_ingest import SimulatedWriter
 from benchmarks.simulator.host import SimulatedHost
-from benchmarks.simulator.scheduler import SECOND
+from benchmarks.simulator.scheduler import MS, SECOND
 from coopnode.node.p2p.request_handlers import handle_request
 from coopnode.node.p2p.sync.catchup import build_put_messages, start_catch_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT
+from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, NEIGHBORS_TIMEOUT_MS
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import (
     BlocksRequest,
     DataRequest,
     DuplicateNodeMessage,
+    NeighborsMessage,
     PeerRequest,
     PeerResponse,
     PingMessage,
     PruneMessage,
     StatusMessage,
 )
-from coopnode.protocol.p2p.overlay import can_accept_connection
+from coopnode.protocol.p2p.overlay import can_accept_connection, can_grant_extra_place
+from coopnode.protocol.p2p.plumtree import hash_neighbors
 from coopnode.protocol.p2p.session import SessionOpened
 
 PROBE_TIMEOUT_US = 5 * SECOND
@@ -65,6 +67,29 @@ class SimulatedSync:
         if not self._node.env.coop.view.state.is_member(connection.peer):
             self._node.close(connection, RejectionReason.NOT_MEMBER, "this member is not on the local roster")
             return
+        if self._has_room_for(connection) or connection.first_neighbors_hash:
+            self._resolve_duplicates(connection, status)
+            return
+        connection.waiting_status = status
+        self._node.scheduler.call_later(
+            NEIGHBORS_TIMEOUT_MS * MS, self._on_neighbors_timeout, self._node.incarnation, connection
+        )
+
+    def resume_admission(self, connection: SimulatedConnection) -> None:
+        """Stop waiting for the peer's first NeighborsMessage, if this node does."""
+        status = connection.waiting_status
+        connection.waiting_status = None
+        if status is not None and connection.is_open and not connection.is_admitted:
+            self._resolve_duplicates(connection, status)
+
+    def _on_neighbors_timeout(self, incarnation: int, connection: SimulatedConnection) -> None:
+        if self._node.is_up and incarnation == self._node.incarnation:
+            self.resume_admission(connection)
+            self._node.flush()
+
+    def _resolve_duplicates(self, connection: SimulatedConnection, status: StatusMessage) -> None:
+        """Admit a connection, unless another one to the same member takes precedence."""
+        assert connection.peer is not None
         for other in list(self._node.connections):
             is_duplicate = other is not connection and other.peer == connection.peer
             if not (is_duplicate and other.is_open and other in self._node.broadcast):
@@ -113,7 +138,7 @@ class SimulatedSync:
             self._node.flush()
 
     def _admit(self, connection: SimulatedConnection, status: StatusMessage) -> None:
-        if not connection.is_outbound and not self._has_capacity():
+        if not self._assign_place(connection):
             self._node.close(connection, None, "connection limit reached; try another member")
             return
         if connection.is_visit:
@@ -121,6 +146,8 @@ class SimulatedSync:
         else:
             assert connection.peer is not None
             self._node.broadcast.add_connection(connection, connection.peer, self._node.monotonic_ms())
+            if connection.is_outbound:
+                self._report_neighbors(connection)
         connection.is_admitted = True
         for request in connection.queued_requests:
             self._respond(connection, request)
@@ -128,11 +155,28 @@ class SimulatedSync:
         own_heads = ReceivedItems(heads=status.your_heads)
         self._writer.receive_items(connection, own_heads, pushed=False, on_done=lambda: self.catch_up(connection))
 
-    def _has_capacity(self) -> bool:
-        member_count = len(self._node.env.coop.members)
-        return can_accept_connection(
-            member_count, sum(connection in self._node.broadcast for connection in self._node.connections)
+    def _report_neighbors(self, connection: SimulatedConnection) -> None:
+        """Send the one NeighborsMessage on which admission depends. The others serve cliques, which are not modeled."""
+        peers = (other.peer for other in self._list_admitted() if other.peer and not other.session.is_unresponsive)
+        self._node.send(connection, NeighborsMessage(hash_neighbors([self._node.member.member_id, *peers])))
+
+    def _has_room_for(self, connection: SimulatedConnection) -> bool:
+        count = sum(not other.has_extra_place for other in self._list_admitted())
+        return connection.is_outbound or can_accept_connection(len(self._node.env.coop.members), count)
+
+    def _assign_place(self, connection: SimulatedConnection) -> bool:
+        """Give a connection an ordinary or an extra place; return False if there is neither."""
+        assert connection.peer is not None
+        if self._has_room_for(connection):
+            return True
+        admitted = [other.peer for other in self._list_admitted()]
+        connection.has_extra_place = can_grant_extra_place(
+            self._node.member.member_id, connection.peer, connection.first_neighbors_hash, admitted
         )
+        return connection.has_extra_place
+
+    def _list_admitted(self) -> list[SimulatedConnection]:
+        return [connection for connection in self._node.connections if connection in self._node.broadcast]
 
     def on_request(self, connection: SimulatedConnection, request: DataRequest) -> None:
         connection.last_request_us = self._node.scheduler.now_us

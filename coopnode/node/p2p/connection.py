@@ -120,6 +120,11 @@ class PeerConnection:
         """How much of the catalogs the peer replicates, from its latest status message."""
         self.neighbors_hash = b""
         """From the peer's latest NeighborsMessage. Release 0.3 sends none, and accepts no pushed deltas."""
+        self.first_neighbors_hash = b""
+        """From the first one, which shows whether the peer had another connection when it admitted us."""
+        self.neighbors_reported = asyncio.Event()
+        self.has_extra_place = False
+        """Whether it was admitted although this node was full."""
         self.waiting_head_count = 0
         """How many of the heads that the peer has pushed are not stored yet."""
         self.opened_ms = 0

@@ -37,19 +37,19 @@ from coopnode.node.state import key_acceptance
 from coopnode.node.state.business_clock import MIN_JUMP_MS
 from coopnode.node.state.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.node.state.local_coop_state import get_recorded_identity_id
-from coopnode.node.state.supervision import cancel_tasks
+from coopnode.node.state.supervision import cancel_tasks, wait_for_event
 from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageUnavailableError
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.governance import versions
-from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
+from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, NEIGHBORS_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.dial_back import DialBackRequest
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connection
+from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connection, can_grant_extra_place
 
 log = logging.getLogger(__name__)
 RequestHandler = Callable[[PeerConnection, Any], Awaitable[messages.PeerResponse]]
@@ -290,6 +290,8 @@ class GossipService:
                 await self._on_push(connection, ReceivedItems(heads=list(deltas)), deltas)
             case messages.NeighborsMessage():
                 connection.neighbors_hash = message.neighbors_hash
+                connection.first_neighbors_hash = connection.first_neighbors_hash or message.neighbors_hash
+                connection.neighbors_reported.set()
             case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.broadcaster.handle_control_message(connection, message)
             case _ if isinstance(message, messages.PeerRequest):
@@ -322,6 +324,7 @@ class GossipService:
             await self._read_clock(connection, status.time_ms)
             self._context.wakeups.notify(NodeChange.NETWORK)
             await self._follow_chain(connection, status)
+            await self._wait_for_neighbors(connection)
             if connection.admitted.is_set() or connection.is_merging:
                 return  # not the initial status, only the announcement of a block
             if not self._is_member(connection):
@@ -336,7 +339,7 @@ class GossipService:
                 return
             if not await self.duplicate_detector.resolve_duplicates(connection, self._list_admitted()):
                 return
-            if connection.url is None and not self._has_capacity():
+            if not self._assign_place(connection):
                 connection.close(None, "connection limit reached; try another member")
                 return
             if connection.is_visit:
@@ -382,8 +385,25 @@ class GossipService:
         elif entry is None or entry.since_slot <= peer_slot:
             connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
 
-    def _has_capacity(self) -> bool:
-        return can_accept_connection(len(self._context.require_state().current), len(self._list_admitted()))
+    async def _wait_for_neighbors(self, connection: PeerConnection) -> None:
+        """If this node is full, give a member who dials it time to say whether they have another connection."""
+        if self._is_member(connection) and not connection.admitted.is_set() and not self._has_room_for(connection):
+            await wait_for_event(connection.neighbors_reported, NEIGHBORS_TIMEOUT_MS / 1000)
+
+    def _has_room_for(self, connection: PeerConnection) -> bool:
+        count = sum(other is not connection and not other.has_extra_place for other in self._list_admitted())
+        return connection.url is not None or can_accept_connection(len(self._context.require_state().current), count)
+
+    def _assign_place(self, connection: PeerConnection) -> bool:
+        """Give a connection an ordinary or an extra place; return False if there is neither."""
+        assert connection.peer is not None
+        if self._has_room_for(connection):
+            return True
+        admitted = [other.peer for other in self._list_admitted() if other is not connection and other.is_open]
+        connection.has_extra_place = can_grant_extra_place(
+            self._context.member_id, connection.peer, connection.first_neighbors_hash, admitted
+        )
+        return connection.has_extra_place
 
     def _list_admitted(self) -> list[PeerConnection]:
         return [connection for connection in self.connections if connection in self.broadcaster]

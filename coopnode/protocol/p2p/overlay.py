@@ -13,12 +13,13 @@ from msgspec import Struct
 from coopnode.protocol.limits import (
     FULL_MESH_MEMBERS,
     MAX_PEER_CONNECTIONS,
+    MAX_TOTAL_CONNECTIONS,
     MIN_CONNECTIONS,
     MIN_OUTBOUND_CONNECTIONS,
     ROTATE_AFTER_ITEMS,
     ROTATE_AFTER_MS,
 )
-from coopnode.protocol.p2p.plumtree import LinkStats
+from coopnode.protocol.p2p.plumtree import LinkStats, hash_neighbors
 
 Shuffle = Callable[[Sequence[bytes]], list[bytes]]
 """Returns its input in random order."""
@@ -82,8 +83,21 @@ def count_missing_connections(connections: Iterable[OverlayConnection]) -> int:
 
 
 def can_accept_connection(member_count: int, connection_count: int) -> bool:
-    """Return whether another inbound connection can be accepted."""
+    """Return whether another inbound connection can be accepted. `connection_count` leaves out extra places."""
     return is_full_mesh(member_count) or connection_count < MAX_PEER_CONNECTIONS
+
+
+def can_grant_extra_place(own_id: bytes, peer: bytes, first_hash: bytes, admitted: Sequence[bytes | None]) -> bool:
+    """Return whether a full node accepts `peer` anyway, because it may have no other connection (gossip.md §3.1).
+
+    `first_hash` is from the peer's first NeighborsMessage, or empty if it has sent none, like release 0.3. `admitted`
+    has the member ID of each admitted connection.
+
+    Unlike in HyParView, nobody is evicted. That would not help if all peers depend on this node, and would let a false
+    claim displace others.
+    """
+    has_other_neighbor = first_hash not in (b"", hash_neighbors([own_id, peer]))
+    return not has_other_neighbor and peer not in admitted and len(admitted) < MAX_TOTAL_CONNECTIONS
 
 
 def is_evaluation_complete(stats: LinkStats, now_ms: int) -> bool:

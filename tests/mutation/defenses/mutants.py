@@ -991,6 +991,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "    return True",
             "protocol/p2p/test_overlay.py::test_inbound_connections_are_limited",
         ),
+        (
+            "    return not has_other_neighbor and peer not in admitted and len(admitted) < MAX_TOTAL_CONNECTIONS",
+            "    return not has_other_neighbor",
+            "protocol/p2p/test_overlay.py::test_extra_places_are_limited_to_members_without_another_connection",
+        ),
     ),
     *_in_file(
         "coopnode/protocol/p2p/catalog_sync.py",

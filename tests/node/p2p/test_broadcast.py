@@ -12,6 +12,7 @@ import pytest_asyncio
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation
 from coopnode.node.p2p import anti_entropy
 from coopnode.node.p2p.anti_entropy import AntiEntropy
 from coopnode.node.p2p.connection import PeerConnection
@@ -23,11 +24,13 @@ from coopnode.protocol.p2p.messages import (
     ChangesRequest,
     GraftMessage,
     HaveMessage,
+    NeighborsMessage,
     PingMessage,
     PruneMessage,
     PushMessage,
     WireMessage,
 )
+from coopnode.protocol.p2p.plumtree import hash_neighbors
 from tests.support.network import LiveCluster, LiveNode, connect_peer, honest_responder, run_cluster, wait_until
 
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo")
@@ -249,9 +252,51 @@ async def test_inbound_connections_are_refused_at_the_limit(
         assert peer.session.state is session.SessionState.OPEN, "a full mesh accepts every member"
     monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 0)
     async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await peer.send(NeighborsMessage(hash_neighbors([context.member_id, anna.context.member_id, bytes(20)])))
         await wait_until(lambda: peer.close_reason, "for the Bye message")
         assert peer.close_reason == "leaving"
     assert not anna.get_rejections()
+
+
+async def test_full_node_admits_members_who_have_no_other_connection(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 1)
+    monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 1)
+    (anna,) = await cluster.create_coop("anna")
+    invitation = (await anna.node.execute(CreateInvitation(uses=9, endpoints=[anna.node.url]))).invitation
+    connections: dict[str, PeerConnection | None] = {}
+    for name in ("bert", "cora", "dora"):
+        node = await cluster.join(name, invitation, host="0.0.0.0")  # It advertises no address.
+        await wait_until(lambda node=node: node.node.relay_client.status.relays, f"for a place for {name}")
+        connections[name] = get_connection(anna, node)
+    for node in cluster.nodes.values():
+        await node.add_listing("flour", f"of {node.name}")
+    await wait_for_convergence(*cluster.nodes.values())
+    assert {name: get_connection(anna, cluster[name]) for name in connections} == connections, "nobody was displaced"
+
+
+@pytest.mark.parametrize("reports_neighbors", [True, False], ids=["first of two neighbors", "release 0.3"])
+async def test_full_node_has_one_extra_place_for_each_member(
+    node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch, reports_neighbors: bool
+) -> None:
+    anna, context = node_and_peer
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 0)
+    monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 0)
+    member_ids = [context.member_id, anna.context.member_id]
+    reports = [NeighborsMessage(hash_neighbors(ids)) for ids in (member_ids, [*member_ids, bytes(20)])]
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        if reports_neighbors:
+            await peer.send(*reports)
+        await wait_until(lambda: peer.get_received(ChangesRequest), "for admission")
+        # A second process with the same keys is not closed as a duplicate connection.
+        monkeypatch.setattr("tests.support.network.LocalPeer", lambda *args: session.LocalPeer(*args[:3], b"the twin"))
+        async with connect_peer(context, anna, honest_responder(context)) as second:
+            await second.send(reports[0])
+            await wait_until(lambda: second.close_reason, "for the refusal")
+            assert second.closed is not None
+            assert "connection limit" in second.closed.detail
+        assert not peer.close_reason
 
 
 async def test_silent_peer_is_suspected_until_it_responds(

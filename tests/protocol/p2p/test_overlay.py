@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import random
 from collections.abc import Sequence
 
@@ -10,6 +11,7 @@ import pytest
 from coopnode.protocol.limits import (
     FULL_MESH_MEMBERS,
     MAX_PEER_CONNECTIONS,
+    MAX_TOTAL_CONNECTIONS,
     MIN_CONNECTIONS,
     MIN_OUTBOUND_CONNECTIONS,
     ROTATE_AFTER_ITEMS,
@@ -144,6 +146,16 @@ def test_inbound_connections_are_limited() -> None:
     assert overlay.can_accept_connection(
         FULL_MESH_MEMBERS, MAX_PEER_CONNECTIONS
     )  # A full mesh must always be possible.
+
+
+def test_extra_places_are_limited_to_members_without_another_connection() -> None:
+    me, peer, *others = make_member_ids(MAX_TOTAL_CONNECTIONS + 2)
+    alone = hashlib.sha256(min(me, peer) + max(me, peer)).digest()
+    assert overlay.can_grant_extra_place(me, peer, alone, others[1:])
+    assert overlay.can_grant_extra_place(me, peer, b"", others[1:]), "release 0.3 does not say"
+    assert not overlay.can_grant_extra_place(me, peer, bytes(32), others[1:])
+    assert not overlay.can_grant_extra_place(me, peer, alone, [peer])
+    assert not overlay.can_grant_extra_place(me, peer, alone, others)
 
 
 UNHELPFUL_STATS = LinkStats(0, eager=True, items_seen=ROTATE_AFTER_ITEMS, items_relayed=0)
