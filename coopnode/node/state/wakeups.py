@@ -55,6 +55,13 @@ class ChangeWatcher:
             with suppress(RuntimeError):  # the node has stopped, and its loop is closed
                 self._loop.call_soon_threadsafe(self._changed.set)
 
+    def take_change(self) -> bool:
+        """Return whether there was a change since the last call. For a watcher on which nobody waits."""
+        if not self._has_change:
+            return False
+        self._has_change = False
+        return True
+
     def wake(self) -> None:
         """Ask for another round at once, whatever the minimum interval. Event loop only."""
         self._changed.set()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 import pytest
@@ -22,7 +23,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
-from coopnode.node.runtime.backups import holder, restore, state
+from coopnode.node.runtime.backups import holder, restore, service, state, status
 from coopnode.node.runtime.backups.own_stores import open_store
 from coopnode.node.runtime.backups.status import describe_missing_period
 from coopnode.node.runtime.backups.stores import MemberStore
@@ -31,6 +32,8 @@ from coopnode.node.runtime.recovery.rpc_schemas import DiagnoseNode
 from coopnode.node.runtime.rpc_schemas import MergeOtherCopy
 from coopnode.node.state import fork_report, keystore, own_records
 from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.state.supervision import cancel_tasks
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.change_log import BACKUP_STATE_KEY
 from coopnode.node.storage.engines import open_read_only
@@ -519,3 +522,46 @@ def test_generation_of_the_previous_release_includes_those_before_it() -> None:
     first, second, third = (format_name(0, number, b"name") for number in (1, 2, 3))
     sizes = {second: 500, format_name(0, PACK_NUMBER + 1, b"name"): 100}
     assert [min(state.get_included_size(sizes, name), 999) for name in (first, second, third)] == [999, 500, 0]
+
+
+@pytest.mark.parametrize("is_holder_off", [False, True])
+async def test_idle_rounds_do_not_rewrite_the_progress(
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch, is_holder_off: bool
+) -> None:
+    context = shop.anna.context
+    backup = shop.anna.node.continuous_backup
+    await shop.back_up()
+    if is_holder_off:
+        await shop.cluster.stop("cora")
+    monkeypatch.setattr(service, "INTERVAL_S", 0.01)
+    monkeypatch.setattr(backup, "run_round", rounds := AsyncMock(wraps=backup.run_round))
+    monkeypatch.setattr(status, "save_progress", saves := Mock(wraps=status.save_progress))
+
+    async def count_saves_during_visits() -> int:
+        saves.reset_mock()
+        for _ in range(10):
+            rounds.reset_mock()
+            context.wakeups.notify(NodeChange.NETWORK)
+            await wait_until(lambda: rounds.called, "for a round")
+        return saves.call_count
+
+    async def wait_for_copy_since(time_ms: int) -> None:
+        await wait_until(lambda: (shop.get_report().newest_copy_ms or 0) >= time_ms, "for a newer copy")
+
+    task = asyncio.create_task(backup.run())
+    try:
+        # The new co-op may still be storing its first statements and addresses.
+        assert 0 in [await count_saves_during_visits() for _ in range(5)]
+        changed_ms = context.env.now_ms()
+        await shop.anna.add_listing("1", "Rye bread")
+        await wait_for_copy_since(changed_ms)
+        await count_saves_during_visits()
+        asked_ms = context.env.now_ms()
+        await shop.anna.node.read(status.build_shop_report, context)
+        await wait_for_copy_since(asked_ms)
+        monkeypatch.setattr(service, "IDLE_INTERVAL_S", 0.05)
+        context.wakeups.notify(NodeChange.NETWORK)
+        await wait_for_copy_since(context.env.now_ms() + 100)
+    finally:
+        await cancel_tasks(task)
+        await backup.stop()

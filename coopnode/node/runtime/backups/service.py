@@ -98,8 +98,12 @@ class ContinuousBackup:
     async def run(self) -> None:
         """Back up until canceled. Then call `stop`."""
         watcher = self._context.wakeups.watch(NodeChange.ANY | NodeChange.BACKUP_REPORT)
+        reasons = self._context.wakeups.watch(NodeChange.DATA | NodeChange.BACKUP_REPORT)
         while True:
-            await asyncio.shield(self._start_write(self.run_round()))
+            # Every visit of a peer and every retry causes a round. A new time alone is not worth a write that often.
+            age_ms = abs(self._context.get_confirmed_time_ms() - self._writer.plan.time_ms)
+            is_routine = not (reasons.take_change() or self._progress.is_lagging or age_ms >= IDLE_INTERVAL_S * 1_000)
+            await asyncio.shield(self._start_write(self.run_round(is_routine=is_routine)))
             await watcher.wait(IDLE_INTERVAL_S if self._is_settled() else INTERVAL_S, min_interval_s=INTERVAL_S)
 
     def _is_settled(self) -> bool:
@@ -126,8 +130,11 @@ class ContinuousBackup:
         self._has_started = False
         await cancel_tasks(*(replica.task for replica in self._replicas.values() if replica.task))
 
-    async def run_round(self) -> None:
-        """Write and send what has changed. Raises StorageError or OSError."""
+    async def run_round(self, *, is_routine: bool = False) -> None:
+        """Write and send what has changed. Raises StorageError or OSError.
+
+        With *is_routine*, the copies' times advance only if there was something to write.
+        """
         context = self._context
         if abs(context.env.now_ms() - self._pruned_ms) >= HOUR_MS and context.publisher.is_confirmed:
             self._pruned_ms = context.env.now_ms()
@@ -142,7 +149,7 @@ class ContinuousBackup:
             if self._is_halted:
                 self._writer.pause()
             elif self._candidates:
-                await self._update_logs(may_begin_chain=True)
+                await self._update_logs(may_begin_chain=True, is_routine=is_routine)
             else:
                 await self._writer.stop()
         due = [replica for replica in self._candidates if self._is_due(replica)]
@@ -237,7 +244,7 @@ class ContinuousBackup:
         task.add_done_callback(self._writes.discard)
         return task
 
-    async def _update_logs(self, *, may_begin_chain: bool) -> None:
+    async def _update_logs(self, *, may_begin_chain: bool, is_routine: bool = False) -> None:
         chosen = [replica for replica in self._candidates if replica.is_chosen]
         working = [replica for replica in chosen if replica.failing_since_ms is None]
         chains = [entry.chain for entry in self._writer.plan.chains]
@@ -251,7 +258,9 @@ class ContinuousBackup:
                 self._writer.discard(name, is_urgent=False)
         keeps_previous = len(chains) > 1 and any(replica.chain_name == chains[0].name for replica in working)
         try:
-            await self._writer.update(keeps_previous=keeps_previous, may_begin_chain=may_begin_chain)
+            await self._writer.update(
+                keeps_previous=keeps_previous, may_begin_chain=may_begin_chain, is_routine=is_routine
+            )
         except OSError as error:
             if not self._write_problem:
                 log.error("Cannot write the backup: %s", error)

@@ -112,12 +112,18 @@ class BackupWriter:
         positions = (self._pack_position, *(chain.position for chain in self.plan.chains))
         return any(position is not None and position.log == name for position in positions)
 
-    async def update(self, *, keeps_previous: bool, may_begin_chain: bool) -> None:
-        """Write what has changed, and replace `plan`. Raises OSError or StorageError."""
+    async def update(self, *, keeps_previous: bool, may_begin_chain: bool, is_routine: bool = False) -> None:
+        """Write what has changed, and replace `plan`. Raises OSError or StorageError.
+
+        With *is_routine*, a plan to which nothing is added keeps its time.
+        """
         self.update_count += 1
         time_ms = self._context.get_confirmed_time_ms()
+        previous = self.plan
         await self._apply(self._extend, self.plan.chains[0 if keeps_previous else -1 :], time_ms)
         chains = self.plan.chains
+        if is_routine and chains == previous.chains:
+            self.plan = replace(self.plan, time_ms=previous.time_ms)
         is_due = not chains or self._needs_snapshot or abs(time_ms - chains[-1].chain.created_ms) >= CHAIN_MS
         if is_due and (may_begin_chain or not chains):
             await self._host.write(self._enable)
