@@ -55,6 +55,8 @@ DIAL_TIMEOUT_S = 5.0
 BLOCKED_TTL_MS = 3_600_000
 """How long a URL is skipped that the policy rejects without resolving it."""
 MAX_BLOCKED_ADDRESSES = 10_000
+LAST_SEEN_INTERVAL_MS = 3_600_000
+"""How often the same handshake is saved again. A node that is declined by a full one repeats it every minute."""
 MAX_FAILURES = 4
 FAILURE_WINDOW_MS = 60_000
 """Window in which one member's addresses from one source may cause at most MAX_FAILURES failed attempts."""
@@ -390,10 +392,18 @@ def record_dial_results(
     # An mDNS address that was evicted in the meantime must not come back with a more trusted source.
     known_urls = {address.url for address in load_peer_addresses(tx)}
     for url, member_id in verified:
-        if url in known_urls:
+        if url in known_urls and not _is_recently_saved(tx, url, member_id, now_ms):
             tx.peers.record_handshake(url, member_id, now_ms)
     for reason in rejections.elements():
         tx.meta.record_rejection("address", reason, now_ms)
+
+
+def _is_recently_saved(tx: Transaction, url: str, member_id: bytes, now_ms: int) -> bool:
+    """Return whether *url* is already the member's latest address, with a time that is recent enough."""
+    return any(
+        latest.url == url and latest.last_seen_ms > 0 and 0 <= now_ms - latest.last_seen_ms < LAST_SEEN_INTERVAL_MS
+        for latest in tx.peers.list_member_addresses(member_id)[:1]
+    )
 
 
 def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:

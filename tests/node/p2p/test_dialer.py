@@ -474,6 +474,22 @@ async def test_evicted_mdns_address_does_not_return_as_verified(harness: DialerH
     assert url not in {address.url for address in context.database.read(load_peer_addresses)}
 
 
+async def test_repeated_handshake_is_saved_once_an_hour(harness: DialerHarness) -> None:
+    """A full node declines a member every minute, and each write would also extend the backup."""
+    context = harness.anna.context
+    first, second = "http://first.example", "http://second.example"
+    harness.announce(first, second)
+
+    def is_written(url: str, minute: int) -> bool:
+        version = context.database.version
+        context.write(record_dial_results, [(url, harness.net["bert"].member_id)], Counter(), minute * 60_000)
+        return context.database.version != version
+
+    assert [minute for minute in range(1, 130) if is_written(first, minute)] == [1, 61, 121]
+    assert is_written(second, 130)
+    assert is_written(first, 131), "the address that answered last is tried first"
+
+
 async def test_short_lived_mdns_connections_are_limited(harness: DialerHarness) -> None:
     harness.gossip.peer = bert = harness.net["bert"].member_id
     dialer = harness.create_dialer(LOOPBACK_URL)
