@@ -30,6 +30,7 @@ MESSAGE_GROUPS = {
     "session": (
         "HelloMessage",
         "AuthMessage",
+        "NeighborsMessage",
         "CloseMessage",
         "DuplicateNodeMessage",
         "ReserveMessage",

@@ -114,7 +114,8 @@ def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: 
     cluster.run_until(lambda: first.tx.gossip_items.get_frontier() == second.tx.gossip_items.get_frontier(), 60)
     cluster.run_for(2)
     after = {name: counts["bytes"] for name, counts in meter.read()["kinds"].items()}
-    session_bytes = sum(after.get(name, 0) for name in ("HelloMessage", "AuthMessage", "PingMessage", "PongMessage"))
+    session_kinds = "HelloMessage", "AuthMessage", "NeighborsMessage", "PingMessage", "PongMessage"
+    session_bytes = sum(after.get(name, 0) for name in session_kinds)
     for node in (first, second):
         node.crash(resets=True)
     cluster.run_for(2)

@@ -631,7 +631,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "node/p2p/test_dialer.py::test_mdns_cannot_hide_signed_address",
         ),
         (
-            "        if url in known_urls:",
+            "        if url in known_urls and not _is_recently_saved(tx, url, member_id, now_ms):",
             "        if True:",
             "node/p2p/test_dialer.py::test_evicted_mdns_address_does_not_return_as_verified",
         ),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -265,10 +266,14 @@ async def test_full_node_admits_members_who_have_no_other_connection(
     monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 1)
     (anna,) = await cluster.create_coop("anna")
     invitation = (await anna.node.execute(CreateInvitation(uses=9, endpoints=[anna.node.url]))).invitation
+
+    def has_relay(node: LiveNode) -> bool:
+        return bool(node.node.relay_client.status.relays)
+
     connections: dict[str, PeerConnection | None] = {}
     for name in ("bert", "cora", "dora"):
         node = await cluster.join(name, invitation, host="0.0.0.0")  # It advertises no address.
-        await wait_until(lambda node=node: node.node.relay_client.status.relays, f"for a place for {name}")
+        await wait_until(partial(has_relay, node), f"for a place for {name}")
         connections[name] = get_connection(anna, node)
     for node in cluster.nodes.values():
         await node.add_listing("flour", f"of {node.name}")
@@ -290,7 +295,9 @@ async def test_full_node_has_one_extra_place_for_each_member(
             await peer.send(*reports)
         await wait_until(lambda: peer.get_received(ChangesRequest), "for admission")
         # A second process with the same keys is not closed as a duplicate connection.
-        monkeypatch.setattr("tests.support.network.LocalPeer", lambda *args: session.LocalPeer(*args[:3], b"the twin"))
+        keys = context.keys
+        copy = session.LocalPeer(context.require_coop().coop_id, keys.identity, keys.signing_seed, b"the copy")
+        monkeypatch.setattr("tests.support.network.LocalPeer", Mock(return_value=copy))
         async with connect_peer(context, anna, honest_responder(context)) as second:
             await second.send(reports[0])
             await wait_until(lambda: second.close_reason, "for the refusal")
