@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from itertools import count, product, takewhile
 from typing import Any
@@ -236,13 +237,16 @@ class ProductForm:
             row
             for row in self.rows
             if row.saved_sku in current_rows or row.saved_sku not in saved_skus or row.is_edited(shown)
-        ] or current.rows
+        ]
         for index, row in enumerate(self.rows):
             if row.saved_sku in current_rows:
                 for name, text in row.keep_newer_values(current_rows[row.saved_sku], shown).items():
                     errors[f"{name}{index}"] = Message(
                         "This was changed to '{value}' meanwhile. Check your entry and save it again.", value=text
                     )
+        # A variant that was added meanwhile must get the shared fields too, such as the tax rate and the allergens.
+        entered_skus = {row.saved_sku for row in self.rows}
+        self.rows += [deepcopy(row) for row in current.rows if row.saved_sku not in entered_skus]
 
     def add_option_values(self, entered: Sequence[str], errors: FormErrors) -> None:
         """Add a variant for each new combination. *entered* has comma-separated values for each option."""
