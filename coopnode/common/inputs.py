@@ -16,6 +16,7 @@ from coopnode.common.i18n import to_entered_date
 from coopnode.protocol.durations import DAY_MS
 
 FOREVER_MS = 2**53
+VALID_YEARS = range(2000, 3000)
 
 
 @dataclass(frozen=True)
@@ -110,6 +111,17 @@ def parse_date(text: str, field: str = "") -> date:
 def parse_date_ms(text: str, field: str = "") -> int:
     """Like `parse_date`, for midnight UTC in milliseconds."""
     return int(datetime.combine(parse_date(text, field), time.min, UTC).timestamp()) * 1_000
+
+
+def parse_local_time(text: str) -> datetime:
+    """Parse a naive local time such as "2027-03-14T09:30". Raises InvalidInputError."""
+    try:
+        parsed = datetime.fromisoformat(text).replace(tzinfo=None)
+    except ValueError:
+        parsed = None
+    if parsed is None or parsed.year not in VALID_YEARS:
+        raise InvalidInputError("Enter the date and time in this form: 2027-03-14T09:30.")
+    return parsed
 
 
 def parse_last_day_ms(text: str, zone: tzinfo, field: str = "") -> int:

@@ -14,6 +14,7 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import parse_local_time
 from coopnode.modules.shopping import operations, views
 from coopnode.modules.shopping.cart_pricing import ListPricer
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
@@ -24,7 +25,6 @@ from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation, SearchQuery
 from coopnode.node.catalog.schemas import CoverageSchema
 from coopnode.node.runtime.node_runtime import NodeRuntime
@@ -165,7 +165,7 @@ def _to_trip_options(
     return TripOptions(
         start,
         end,
-        opening_hours.parse_local_time(departure) if departure else None,
+        parse_local_time(departure) if departure else None,
         TravelVehicle(request.vehicle),
         request.max_stops,
         request.max_distance_m,

@@ -45,7 +45,6 @@ _COMPLETE_RULE = re.compile(r"(?::\d\d|\boff)$")
 _WORD_BEFORE_HOURS = re.compile(r"(?<![\w-])(?P<word>[A-Za-z]{3,})\.? ?\d\d:\d\d")
 """Not the end of a range of months, as in "Jun-Aug 09:00-17:00"."""
 _NOON = 12
-VALID_YEARS = range(2000, 3000)
 """Years accepted for a departure time."""
 
 
@@ -86,17 +85,6 @@ def get_time_zone(place: SearchLocation) -> ZoneInfo | None:
     """Return the time zone of a place, or None if it is not known on this system."""
     # Hundredths of a degree are precise enough, and let nearby shops share a cache entry.
     return _lookup_time_zone(place.lat_e7 // 100_000, place.lon_e7 // 100_000)
-
-
-def parse_local_time(text: str) -> datetime:
-    """Parse a naive local time such as "2027-03-14T09:30". Raises InvalidInputError."""
-    try:
-        parsed = datetime.fromisoformat(text).replace(tzinfo=None)
-    except ValueError:
-        parsed = None
-    if parsed is None or parsed.year not in VALID_YEARS:
-        raise InvalidInputError("Enter the date and time in this form: 2027-03-14T09:30.")
-    return parsed
 
 
 # Helpers

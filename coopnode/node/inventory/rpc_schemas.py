@@ -159,6 +159,8 @@ class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
     """A product that a request with this key has changed is not changed again."""
     skip_outdated: bool = False
     """`counted_at_ms` also dates the deltas. Skip what precedes the latest count. Forms know no such time."""
+    occurred_at_ms: CountTimeMs | None = None
+    """When the deltas happened, as a person states it. Any later count includes them, even that person's own."""
 
     @property
     def sku(self) -> str:

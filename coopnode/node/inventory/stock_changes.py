@@ -37,7 +37,8 @@ def queue_changes(
     deficits: dict[str, int] = {}
     edits = []
     included: list[StockEdit] = []
-    counted_at_ms = request.counted_at_ms if request.skip_outdated else None
+    counted_at_ms = request.counted_at_ms if request.skip_outdated else request.occurred_at_ms
+    sender = get_author() if request.skip_outdated else ""
     for change in _add_sold_goods(tx, request):
         sku = change.sku
         if reference and (done := tx.stock_movements.find(sku, reference)):
@@ -51,7 +52,7 @@ def queue_changes(
         cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
         deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
         edit = StockEdit(sku, level.quantity_milli, level.quantity_milli, cause, deltas, counted_at_ms=counted_at_ms)
-        if counted_at_ms and stock_ledger.find_later_count(tx, sku, counted_at_ms, get_author()):
+        if counted_at_ms and stock_ledger.find_later_count(tx, sku, counted_at_ms, sender):
             # That count replaces an earlier one, and includes an earlier change, which only goes into the history.
             included.extend([edit] if deltas else [])
             continue

@@ -8,6 +8,7 @@ import pytest
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_local_time
 from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation
 
@@ -88,7 +89,7 @@ def test_local_time_depends_on_location() -> None:
 
 
 def test_local_datetime_is_parsed() -> None:
-    assert opening_hours.parse_local_time("2027-03-12T09:30") == datetime(2027, 3, 12, 9, 30)  # noqa: DTZ001
+    assert parse_local_time("2027-03-12T09:30") == datetime(2027, 3, 12, 9, 30)  # noqa: DTZ001
     for text in ("", "tomorrow", "2027-13-01T00:00", "9999-12-31T23:00"):
         with pytest.raises(InvalidInputError, match="in this form: 2027"):
-            opening_hours.parse_local_time(text)
+            parse_local_time(text)

@@ -295,3 +295,35 @@ async def test_price_that_two_tabs_change_is_replaced_only_after_asking(member: 
     assert (await get_listing(member, "shirt-m"))["price_minor"] == 2_500
     await submit(member, question)
     assert [(await get_listing(member, sku))["price_minor"] for sku in ("shirt-s", "shirt-m")] == [2_100, 2_200]
+
+
+@pytest.mark.parametrize("added", [{"new_values0": "XL"}, {"option1": "Color", "new_values1": "Red, Blue"}], ids=str)
+async def test_open_editor_also_changes_a_variant_that_was_added_meanwhile(
+    member: AdminSession, added: dict[str, str]
+) -> None:
+    editor = await open_shirt(member)
+    await submit(member, editor, **added)
+    await submit(member, editor, title="Polo", tax="7", allergens="nuts")
+    skus = [item.sku for item in (await member.node.node.execute(ListInventory(text="shirt"))).listings]
+    assert len(skus) > 2
+    for sku in skus:
+        listing = await get_listing(member, sku)
+        assert listing["title"].startswith("Polo")
+        assert (listing["tax_bp"], listing["allergens"]) == (700, ["nuts"])
+
+
+@pytest.mark.parametrize(("sheet", "undated"), [("waste", "25 → 22"), ("receipt", "25 → 28")])
+async def test_movement_that_a_count_includes_can_be_entered_later(
+    member: AdminSession, sheet: str, undated: str
+) -> None:
+    await member.node.node.execute(AddListing("pie", {"title": "Pie"}, 28_000))
+    await member.post_form(f"{LIST}/count", sku0="pie", quantity0="25")
+
+    async def enter(time: str, status: int = 200) -> str:
+        response = await member.post_form(f"{LIST}/{sheet}", sku0="pie", quantity0="3", occurred_at=time)
+        return parse_page(response, status).text
+
+    assert "25 → 25" in await enter("2026-01-31T18:00")
+    assert "Enter a time in the past" in await enter("2999-01-31T18:00", 400)
+    assert "in this form" in await enter("yesterday", 400)
+    assert undated in await enter("")

@@ -86,6 +86,19 @@ def test_count_that_races_with_a_sale_loses_neither(market: OrderEnvironment, sh
     assert shop.context.database.read(sum_unpacked_milli, ["flour"]) == {"flour": 2_000}
 
 
+@pytest.mark.parametrize(("minutes_ago", "quantity_milli"), [(3, 47_000), (1, 44_000)])
+def test_waste_with_a_stated_time_is_subtracted_only_if_it_followed_the_count(
+    market: OrderEnvironment, shop: ImportingShop, minutes_ago: int, quantity_milli: int
+) -> None:
+    with use_author("ann"):
+        market.net.clock.tick(minutes=2)
+        shop.execute(SetStock("flour", 47_000))
+        market.net.clock.tick(minutes=2)
+        occurred_at_ms = shop.context.env.now_ms() - minutes_ago * 60_000
+        waste = ChangeStock([StockChange("flour", delta_milli=-3_000, reason="waste")], occurred_at_ms=occurred_at_ms)
+        assert shop.execute(waste).levels[0].quantity_milli == quantity_milli
+
+
 def test_receipt_that_is_sent_twice_counts_once(shop: ImportingShop) -> None:
     receipt = ChangeStock([StockChange("flour", delta_milli=5_000, reason="receipt")], idempotency_key="a")
     assert shop.execute(receipt).levels == shop.execute(receipt).levels

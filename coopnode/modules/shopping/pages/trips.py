@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, get_country
+from coopnode.common.inputs import parse_local_time
 from coopnode.common.measures import DISTANCE
 from coopnode.common.money import currency_exponent
 from coopnode.common.schemas import Json
@@ -25,7 +26,6 @@ from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
-from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation, SearchQuery
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api import catalog as catalog_api
@@ -91,7 +91,7 @@ class TripForm(Struct, frozen=True):
         return TripOptions(
             start,
             end,
-            opening_hours.parse_local_time(self["departure"]) if self["departure"] else None,
+            parse_local_time(self["departure"]) if self["departure"] else None,
             next((vehicle for vehicle in TravelVehicle if vehicle.value == self["vehicle"]), TravelVehicle.CAR),
             limits["max_stops"],
             None if max_distance is None else round(max_distance * DISTANCE.sizes[self.distance_unit]),

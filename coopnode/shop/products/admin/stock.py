@@ -10,6 +10,7 @@ from aiohttp import web
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
+from coopnode.common.inputs import parse_local_time
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory import lookup
@@ -26,6 +27,7 @@ from coopnode.node.inventory.rpc_schemas import (
 )
 from coopnode.node.inventory.stock_input import describe_change, parse_stock_change
 from coopnode.node.server.api import catalog
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import load_deficit
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.reservations import sum_unpacked_milli
@@ -92,6 +94,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch(f"quantity{row}"):
                 if form.get(f"quantity{row}", "").strip():
                     changes.append(_parse_row(_get_sheet(request), form, row))
+        occurred_at_ms = None
+        with errors.catch("occurred_at"):
+            occurred_at_ms = _parse_past_time_ms(form.get("occurred_at", ""), context)
         counted_at_ms = read_integer(form, "counted_at_ms")
         counted = [change.sku for change in changes if change.delta_milli is None]
         unpacked = {sku: parse_stock_quantity(form.get(f"unpacked{rows[sku]}") or "0") for sku in counted}
@@ -104,7 +109,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 # The browser's back button brings back a used key. Other numbers are then another delivery.
                 key = form.get("key", "") and f"{form['key']} {changes}"
                 note = form.get("note", "").strip()[:MAX_NOTE_CHARS]
-                batch = ChangeStock(changes, note=note, counted_at_ms=counted_at_ms, idempotency_key=key)
+                batch = ChangeStock(
+                    changes, note=note, counted_at_ms=counted_at_ms, idempotency_key=key, occurred_at_ms=occurred_at_ms
+                )
                 result = await admin.execute(request, batch)
                 return await _render_sheet(
                     admin, request, {"note": batch.note}, errors, result.levels, list(_iter_shortages(form))
@@ -180,7 +187,7 @@ def _list_rows(form: Mapping[str, str]) -> list[int]:
 
 def _keep_filled_rows(form: Form) -> dict[str, str]:
     """Return the form without its empty rows."""
-    kept = {name: form[name] for name in ("key", "note", "counted_at_ms") if name in form}
+    kept = {name: form[name] for name in ("key", "note", "counted_at_ms", "occurred_at") if name in form}
     filled = [row for row in _list_rows(form) if form.get(f"quantity{row}", "").strip()]
     for position, row in enumerate(filled):
         for name in ("sku", "quantity", "sold", "unpacked"):
@@ -203,6 +210,16 @@ def _parse_row(sheet: str, form: Form, row: int) -> StockChange:
     if milli is None:
         return change
     return StockChange(sku, quantity_milli=milli, sold_milli=_parse_sold(form, row))
+
+
+def _parse_past_time_ms(text: str, context: NodeContext) -> int | None:
+    """Parse a time in the shop's zone, or return None if it is empty. Raises InvalidInputError."""
+    if not text:
+        return None
+    time_ms = int(parse_local_time(text).replace(tzinfo=context.config.zone).timestamp()) * 1_000
+    if time_ms > context.env.now_ms():
+        raise InvalidInputError("Enter a time in the past, or leave this empty.")
+    return time_ms
 
 
 def _parse_sold(form: Form, row: int) -> int:
