@@ -22,6 +22,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders import integration_events, numbering, replay, reservations
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables import order_rows
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.status import is_joint_payment, iter_events
 from coopnode.shop.payments.views import list_transactions
 
@@ -39,6 +40,9 @@ def merge_orders(tx: Transaction, context: NodeContext, source: Transaction) -> 
             if _merge_order(MessageBox(tx, context), MessageBox(source, context), thread_id):
                 changed.append(thread_id)
                 MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
+        # Just after a repair, an order may still lack the row that takes its link.
+        for deferred in tx.table(OrderTable).list_deferred():
+            MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, deferred.thread_id)
         for thread_id in order_rows.link_checkouts(tx, source):
             changed.append(thread_id)
             MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)

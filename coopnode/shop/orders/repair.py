@@ -7,7 +7,7 @@ from coopnode.node.storage import Transaction, hooks
 from coopnode.node.storage.integrity import iter_signed_rows
 from coopnode.protocol.messaging.messages import decode_direct_message, get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.shop.orders import reservations
+from coopnode.shop.orders import integration_events, reservations
 from coopnode.shop.orders.loading import reduce_thread
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.status import is_joint_payment
@@ -28,5 +28,8 @@ def schedule_reprocessing(tx: Transaction, member_id: bytes, now_ms: int) -> Non
     for thread_id in thread_ids:
         table.defer(thread_id, now_ms)
         order = reduce_thread(load_thread(tx, thread_id))
-        if order is None or (get_party_member_id(order.seller) == member_id and not is_joint_payment(order)):
+        if order is None:
+            reservations.reset_deducted(tx, thread_id, None)
+        elif get_party_member_id(order.seller) == member_id and not is_joint_payment(order):
             reservations.reset_deducted(tx, thread_id, order)
+            integration_events.index_documents(tx, thread_id, order)
