@@ -42,6 +42,11 @@ _NOT_RECOVERED = (
     "images, payment details, settings and users do not. On a new machine, first enter your currency, country and "
     "time zone with `coopnode config set`, or prices are in euros until your products are back."
 )
+_RESTORE_NEXT = (
+    "Some of the damaged data is only in your backup. Next: `coopnode restore --from ADDRESS`, with a member's "
+    "address and your recovery sheet. If you have no backup or cannot reach it, `coopnode run`, and check your "
+    "settings, payment methods and users."
+)
 _OFFERED_COPY = NodeAccident(
     "outdated_copy",
     Message("That copy may have orders that this shop lacks."),
@@ -295,7 +300,9 @@ def _repair_data(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
         report = run_checks(state.data_dir, env, key_passphrase, None)
         messages = repair_data_directory(state.data_dir, report, env).messages
     is_lost = any(accident.code == "no_shop" for accident in state.execute(DiagnoseNode()).accidents)
-    return [*messages, "Next: `coopnode recover`." if is_lost else "Next: `coopnode run`."]
+    if is_lost:
+        return [*messages, "Next: `coopnode recover`."]
+    return [*messages, _RESTORE_NEXT if report.has_lost_private_data else "Next: `coopnode run`."]
 
 
 def _replace_keys(state: CliContext, options: RecoveryOptions) -> None:

@@ -68,6 +68,8 @@ TABLE_LABELS = {
     "meta": "settings",
 }
 """User-facing labels for the tables whose own names would not do."""
+SHARED_TABLES = frozenset({*integrity.LARGE_TABLES, "streams", "collections", "blocks", "peer_cursors"})
+"""Other members' nodes supply these again. The other tables have rows that only a backup has."""
 REPAIR_ADVICE = "Stop the node and run `coopnode recover`."
 
 
@@ -89,6 +91,11 @@ class DoctorReport(Struct, frozen=True):
     def errors(self) -> list[CheckResult]:
         """The checks that failed."""
         return [result for result in self.results if result.status is CheckStatus.ERROR]
+
+    @property
+    def has_lost_private_data(self) -> bool:
+        """Whether data is damaged that other members cannot supply, such as settings or users."""
+        return any(error.is_repairable and error.component == "database" for error in self.errors)
 
     @property
     def is_healthy(self) -> bool:
@@ -235,7 +242,8 @@ def _check_database(
     corrupt_tables = integrity.check_structure(tx, is_timed_out)
     if corrupt_tables:
         message = f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}."
-        yield error_result("database", message, REPAIR_ADVICE, is_repairable=True)
+        component = "shared_data" if SHARED_TABLES.issuperset(corrupt_tables) else "database"
+        yield error_result(component, message, REPAIR_ADVICE, is_repairable=True)
     garbled_settings = integrity.list_garbled_settings(tx)
     if garbled_settings:
         message = f"These settings are unreadable: {', '.join(garbled_settings).replace('_', ' ')}."

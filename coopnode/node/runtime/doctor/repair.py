@@ -42,10 +42,9 @@ DATABASE_SUFFIXES = ("", "-wal", "-shm")
 """The file name suffixes of a SQLite database."""
 REDELIVER_ALL_SINCE_MS = 100_000
 """Requesting redelivery since this time covers all messages."""
-_PRIVATE_DATA_ADVICE = (
+_OWN_ORDERS_NOTE = (
     "Other members do not have your own site's orders. Once the node has reached your backup, it asks you to add "
-    "them with `coopnode recover`. If settings, users or other records are damaged, enter them again or, before you "
-    "start the node, restore the whole backup with `coopnode restore --from ADDRESS`."
+    "any that are missing with `coopnode recover`."
 )
 
 
@@ -73,7 +72,7 @@ def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: En
         _check_free_space(data_dir)
         summary, set_aside_dir = _rebuild_database(data_dir, report.keys.identity.member_id, env)
         messages += (result.message for result in report.errors if result.is_repairable)
-        messages += (summary, _PRIVATE_DATA_ADVICE)
+        messages += (summary, _OWN_ORDERS_NOTE)
         messages += _recover_chain(data_dir, report.keys, env)
         messages.append(
             f"The damaged database was moved to {set_aside_dir}. Delete it once you are sure that nothing is missing."
