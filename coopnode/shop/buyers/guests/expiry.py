@@ -29,6 +29,7 @@ from coopnode.shop.orders.amendments.weights import find_ready_notice
 from coopnode.shop.payments.status import (
     PREPAID_KINDS,
     get_payment_kind,
+    has_confirmed_funds,
     has_unconfirmed_pickup,
     is_entered_by_seller,
     is_paid_in_person,
@@ -93,6 +94,7 @@ def _get_regular_expiry(tx: Transaction, order: OrderState, *, has_left: bool) -
         or order.placement is None
         or order.paid_minor > order.refunded_minor
         or order.collected_minor
+        or has_confirmed_funds(order)
     ):
         return None
     # A former member counts as a guest, unless they may have collected goods on credit while they were a member.
