@@ -319,17 +319,26 @@ def is_guest_gone(order: OrderState, quoted_at_ms: int) -> bool:
     return is_guest_party(order.buyer) and quoted_at_ms - order.history[0].message.sent_at_ms > LATE_ANSWER_MS
 
 
+def has_guest_waited(order: OrderState, now_ms: int) -> bool:
+    """Return whether a guest's placed order was not accepted at once, so that they may see no further question."""
+    if order.status is not OrderStatus.ORDERED or not is_guest_party(order.buyer) or is_entered_by_seller(order):
+        return False
+    latest = order.history[-1]
+    return latest.kind is not OrderEventKind.PLACE_ORDER or now_ms - latest.message.sent_at_ms > LATE_ANSWER_MS
+
+
 def _get_reservable_quantities(
     tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
 ) -> Mapping[str, int]:
     """Return what an order may reserve per SKU, in thousandths.
 
-    A guest's order that is answered late is quoted in full even if goods have run short. It must not claim those
-    that earlier orders hold. What a person has promised is reserved in full, and no reservation shrinks.
+    A guest's order that is answered late, or has waited, stands even if goods have run short. It must not claim those
+    that other orders hold. What a person has promised is reserved in full, and no reservation shrinks.
     """
     quantities = dict(_get_quoted_quantities(order))
     quoted_at_ms = next(iter_events(order, OrderEventKind.QUOTE)).message.sent_at_ms
-    if not is_guest_gone(order, quoted_at_ms) or "offer" in (order.quote or {}) or is_entered_by_seller(order):
+    may_be_short = is_guest_gone(order, quoted_at_ms) or has_guest_waited(order, context.env.now_ms())
+    if not may_be_short or "offer" in (order.quote or {}) or is_entered_by_seller(order):
         return quantities
     for sku, quoted_milli in quantities.items():
         available = get_available_quantity(tx, context, terms, sku, thread_id)

@@ -25,6 +25,7 @@ from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuoteLine, sel
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState, sum_by_sku
+from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests import blocklist, expiry, limits
@@ -146,7 +147,8 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
         mailbox, thread_id, order
     )
     is_late = _has_missed_cutoff(mailbox.tx, terms, thread_id, order)
-    short_lines = offers.find_short_lines(mailbox.tx, context, thread_id, order) if _outlasts_shortage(order) else {}
+    can_be_short = _outlasts_shortage(mailbox.tx, context, thread_id, order)
+    short_lines = offers.find_short_lines(mailbox.tx, context, thread_id, order) if can_be_short else {}
     in_stock = [
         line.quoted | {"quantity": encode_decimal(short_lines.get(number, line.ordered))}
         for number, line in enumerate(order.lines)
@@ -175,10 +177,16 @@ def _review(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: Or
     return bool(short_lines) and _explain_review(mailbox, order, automatic_texts.RUN_SHORT)
 
 
-def _outlasts_shortage(order: OrderState) -> bool:
+def _outlasts_shortage(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a placed order stands if goods run short, so that the seller decides what to supply."""
     first, *requotes = iter_events(order, OrderEventKind.QUOTE)
-    return offers.is_negotiated(order) or (not requotes and reservations.is_guest_gone(order, first.message.sent_at_ms))
+    if offers.is_negotiated(order) or (not requotes and reservations.is_guest_gone(order, first.message.sent_at_ms)):
+        return True
+    if not reservations.has_guest_waited(order, context.env.now_ms()):
+        return False
+    # If nothing is left, there is nothing to decide, and a rejection makes the buyer's money due back at once.
+    short_lines = offers.find_short_lines(tx, context, thread_id, order)
+    return any(short_lines.get(number) != 0 for number, line in enumerate(order.lines) if not is_deposit(line.quoted))
 
 
 def _may_have_planted_terms(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
@@ -492,7 +500,7 @@ def _can_honor_quote(
         return False
     for line in order.lines:
         available = _get_stock_limit(tx, context, terms, thread_id, order, line.quoted["sku"])
-        if available is not None and available < line.ordered and not _outlasts_shortage(order):
+        if available is not None and available < line.ordered and not _outlasts_shortage(tx, context, thread_id, order):
             return False
     if _awaits_tax(terms, order):
         retaxed = pricing.price_request(tx, context, terms, order, lambda _: None)

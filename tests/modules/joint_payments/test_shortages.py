@@ -9,13 +9,21 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.joint_payments.rpc_schemas import RecordJointPayment
-from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.shop.cart.checkout import load_payables
+from coopnode.shop.cart.checkout import SellerOrderDraft, check_out, load_payables
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.filters import find_shortage
 from coopnode.shop.payments import transfers
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.payments.schemas import JointPaymentSchema
-from tests.modules.joint_payments.collecting_coop import CollectingCoop, JointCart, render_confirmation, send_as_buyer
+from tests.modules.joint_payments.collecting_coop import (
+    CUSTOMER,
+    CollectingCoop,
+    JointCart,
+    render_confirmation,
+    send_as_buyer,
+)
 from tests.modules.stripe.card_shop import CardShop
 from tests.support.stripe_server import API_KEY, running_stripe
 
@@ -131,3 +139,51 @@ async def test_card_is_not_charged_for_the_short_order(coop: CollectingCoop, mon
         coop.env.send_event("anna", cart.orders["anna"], "accept", lines=[[0, 1]])
         await shop.pay()
         assert (coop.list_statuses(cart), coop.get_balance(cart)) == (["paid", "paid"], 0)
+
+
+@pytest.mark.parametrize("days", [0, 2])
+@pytest.mark.parametrize("left", [0, 1])
+def test_paid_order_that_has_run_short_needs_no_answer_from_the_guest(
+    coop: CollectingCoop, left: int, days: int
+) -> None:
+    sieve = {"title": "Sieve", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
+    coop.run("anna", AddListing, sku="SIEVE", listing=sieve, quantity_milli=20_000)
+    coop.run("anna", SetStock, sku="PAN", quantity_milli=2_000)
+    drafts = [
+        SellerOrderDraft(
+            coop.env.net[name].member_id, items, PriceLimit(3_380, "EUR", "pick-up"), payment_method="joint:transfer"
+        )
+        for name, items in (("anna", (("PAN", 2), ("SIEVE", 2))), ("cara", (("PAN", 1),)))
+    ]
+    coop.env.post.execute("bert", lambda tx, context: check_out(tx, context, "token", drafts, CUSTOMER, {}))
+    views = coop.view_as_buyer("token")
+    cart = JointCart("token", views[0].joint_payment.payment.reference, {view.member_name: view.id for view in views})
+    assert "not reserved" in views[0].history[-1].text
+    coop.run("anna", SetStock, sku="PAN", quantity_milli=left * 1_000)
+    coop.env.net.clock.tick(days * 24 * 60)
+
+    coop.import_transfer(cart, 4_570)
+
+    guest_view = coop.view_as_buyer(cart.token)[0]
+    assert (guest_view.status, coop.get_balance(cart)) == ("ordered", 0)
+    assert find_shortage(guest_view) is not None
+    coop.env.net.clock.tick(10 * 24 * 60)
+    coop.env.post.run_maintenance()
+    coop.env.post.deliver_all()
+    (waiting,) = coop.env.list_orders("anna", needs_action=True)["orders"]
+    assert "left in stock" in str(coop.env.view_order("anna", waiting["id"])["warnings"])
+    coop.env.send_event("anna", waiting["id"], "accept", lines=[[0, left], [1, 2]] if left else [[1, 2]])
+    assert coop.list_statuses(cart) == ["paid", "paid"]
+    assert (coop.get_balance(cart), coop.get_debt("anna")) == (-1_190 * (2 - left), 1_000 + 1_190 * left)
+
+
+def test_paid_order_that_the_seller_never_answers_becomes_a_refund(coop: CollectingCoop) -> None:
+    coop.run("anna", SetStock, sku="PAN", quantity_milli=2_000)
+    cart = coop.check_out(anna=2, cara=1)
+    coop.run("anna", SetStock, sku="PAN", quantity_milli=1_000)
+    coop.import_transfer(cart, 3_570)
+    for days, balance_minor in ((29, 0), (2, -2_380)):
+        coop.env.net.clock.tick(days * 24 * 60)
+        coop.env.post.run_maintenance()
+        coop.env.post.deliver_all()
+        assert coop.get_balance(cart) == balance_minor

@@ -532,3 +532,45 @@ def test_short_order_holds_no_goods_of_an_earlier_one(env: OrderEnvironment, sto
     act(env, earlier, "accept")
 
     assert (view(env, earlier)["status"], get_available(env)) == ("accepted", 0)
+
+
+@pytest.mark.parametrize(("left", "status"), [(0, "rejected"), (7, "ordered")])
+def test_waiting_order_that_is_paid_stands_if_any_goods_are_left(env: OrderEnvironment, left: int, status: str) -> None:
+    order = order_as_guest(env, 8)
+    env.net.run_operation("anna", rpc(SetStock), sku="ten", quantity_milli=left * 1_000)
+    act(env, order, "confirm_payment")
+    assert (view(env, order)["status"], get_available(env)) == (status, 0)
+    if left:
+        act(env, order, "accept", lines=[[0, left]])
+    assert view(env, order)["balance_due"]["minor"] == -500 * (8 - left)
+
+
+def test_waiting_order_that_is_paid_holds_no_goods_of_another(env: OrderEnvironment) -> None:
+    seller = env.net["anna"].context
+    seller.config = replace(seller.config, auto_accept_orders=False)
+    waiting = order_as_guest(env, 8)
+    holding = order_as_guest(env, 4)
+    act(env, waiting, "confirm_payment")
+    act(env, holding, "accept")
+    act(env, waiting, "accept", lines=[[0, 6]])
+    assert [view(env, order)["status"] for order in (waiting, holding)] == ["accepted", "accepted"]
+
+
+def test_order_that_reaches_the_seller_late_stands_in_a_shortage(env: OrderEnvironment) -> None:
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("ten", 4),), None)
+    customer = {"name": "x", "email": "x@example.org"}
+    env.post.execute("bert", lambda tx, context: checkout.check_out(tx, context, "t", [draft], customer, {}))
+    site = env.net["bert"].context
+    (quoted,) = site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), "t"))
+    assert quoted.quote is not None
+    env.net.offline.add("anna")
+    pickup = [method.kind for method in quoted.quote.shipping_methods].index("pickup")
+    placement = (quoted.id, OrderEventKind.PLACE_ORDER, {"quote": quoted.quote.id, "shipping_method": pickup})
+    env.post.execute("bert", lambda tx, context: checkout.submit_buyer_event(tx, context, "t", *placement))
+    env.net.run_operation("anna", rpc(SetStock), sku="ten", quantity_milli=3_000)
+    pass_days(env, 0.5)
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+    assert view(env, quoted.id)["status"] == "ordered"
+    assert "left in stock" in str(view(env, quoted.id)["warnings"])
