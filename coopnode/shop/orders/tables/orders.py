@@ -553,7 +553,7 @@ class OrderTable(FeatureTable):
 
     def list_threads_with_reservations(self) -> list[bytes]:
         """Return the orders that have reserved or sold any stock."""
-        return self._list(bytes, "SELECT DISTINCT thread FROM stock_reservations")
+        return self._list(bytes, "SELECT DISTINCT thread FROM stock_reservations ORDER BY thread")
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""

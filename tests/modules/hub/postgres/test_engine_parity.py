@@ -67,6 +67,7 @@ ROW_ID_METHODS = {
     "own_heads.add",
     "own_heads.find_before",
     "own_heads.find_by_prefix",
+    "own_heads.get_last_position",
 }
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
 FIXED_ARGUMENTS = {"first_seq": 0, "seq": 0, "position": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
