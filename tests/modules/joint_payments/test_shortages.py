@@ -146,14 +146,14 @@ async def test_card_is_not_charged_for_the_short_order(coop: CollectingCoop, mon
 def test_paid_order_that_has_run_short_needs_no_answer_from_the_guest(
     coop: CollectingCoop, left: int, days: int
 ) -> None:
-    sieve = {"title": "Sieve", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
-    coop.run("anna", AddListing, sku="SIEVE", listing=sieve, quantity_milli=20_000)
+    whisk = {"title": "Whisk", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
+    coop.run("anna", AddListing, sku="WHISK", listing=whisk, quantity_milli=20_000)
     coop.run("anna", SetStock, sku="PAN", quantity_milli=2_000)
     drafts = [
         SellerOrderDraft(
             coop.env.net[name].member_id, items, PriceLimit(3_380, "EUR", "pick-up"), payment_method="joint:transfer"
         )
-        for name, items in (("anna", (("PAN", 2), ("SIEVE", 2))), ("cara", (("PAN", 1),)))
+        for name, items in (("anna", (("PAN", 2), ("WHISK", 2))), ("cara", (("PAN", 1),)))
     ]
     coop.env.post.execute("bert", lambda tx, context: check_out(tx, context, "token", drafts, CUSTOMER, {}))
     views = coop.view_as_buyer("token")
