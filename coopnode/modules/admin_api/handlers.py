@@ -69,7 +69,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
 from coopnode.shop.orders.batches import rpc_schemas as batches
 from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.loading import reduce_thread
-from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, ItemMarkdown, OrderQuery, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, OrderQuery, SeparateLine, SubmitOrderAction
 from coopnode.shop.orders.schemas import InvoiceFileRequest, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import status as payment_status
@@ -442,18 +442,20 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
     fields = msgspec.structs.asdict(body)
     del fields["occurred_at_ms"]
-    # An order has one line for each SKU. It gets the highest price, and the lower ones become discounts.
+    # A quote has one line for each SKU, which gets its first price. Each further price becomes a separate line.
     prices: dict[str, int] = {}
     for item in body.items:
         if item.price_minor is not None:
-            prices[item.sku] = max(item.price_minor, prices.get(item.sku, 0))
-    markdowns = []
+            prices.setdefault(item.sku, item.price_minor)
+    separate: dict[tuple[str, int], Quantity] = {}
     for item in (item for item in body.items if item.sku in prices):
         if item.price_minor is None:
             raise InvalidInputError("Give every item of '{sku}' a price, or none.", sku=truncate_input(item.sku))
-        if amount_minor := prices[item.sku] - item.price_minor:
-            markdowns.append(ItemMarkdown(item.sku, decode_decimal(_check_quantity(item.quantity)), amount_minor))
-    order = call.execute(CreateOrder(**fields, prices=prices, markdowns=tuple(markdowns)))
+        if item.price_minor != prices[item.sku]:
+            key = item.sku, item.price_minor
+            separate[key] = decode_decimal(separate.get(key, 0) + _check_quantity(item.quantity))
+    lines = tuple(SeparateLine(sku, quantity, price_minor) for (sku, price_minor), quantity in separate.items())
+    order = call.execute(CreateOrder(**fields, prices=prices, separate_lines=lines))
     return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
 
 

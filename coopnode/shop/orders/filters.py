@@ -74,6 +74,12 @@ def _is_short(line: OrderLineView) -> bool:
     return (ordered - supplied) * BP_SCALE > ordered * (line.weight_tolerance_bp or 0)
 
 
+def find_repeated_skus(lines: Iterable[OrderLineView]) -> set[str]:
+    """Return the products that have several lines, which a form must tell apart by their prices."""
+    counts = Counter(line.sku for line in lines if not line.is_deposit)
+    return {sku for sku, count in counts.items() if count > 1}
+
+
 def format_unavailable_reason(reason: str, available: Quantity, unit_label: str = "") -> str:
     """Explain why a cart line cannot be supplied as requested."""
     quantity = format_with_unit(available, unit_label)
@@ -280,6 +286,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "reorder_cart_fields": get_reorder_cart_fields,
     "is_unshipped": is_unshipped,
     "order_totals": sum_order_totals,
+    "repeated_skus": find_repeated_skus,
     "shortage": find_shortage,
     "conversation": list_conversation,
     "milestones": list_milestones,

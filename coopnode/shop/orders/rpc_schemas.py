@@ -397,13 +397,13 @@ class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
     offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of customers to skip.")] = 0
 
 
-class ItemMarkdown(Struct, frozen=True):
-    """A part of an order's line that was sold below its unit price, such as one dented can of three."""
+class SeparateLine(Struct, frozen=True):
+    """A part of an order's item that was sold at another price, such as one dented can of three."""
 
     sku: str
     quantity: Quantity
-    amount_minor: int
-    """Off the unit price."""
+    price_minor: int
+    """The unit price."""
 
 
 class CreateOrder(RpcRequest[OrderView], tag="order.create"):
@@ -449,8 +449,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """
     prices: dict[str, int] = field(default_factory=dict)
     """By SKU, the unit price in minor units that was charged, where that may not be the listed one."""
-    markdowns: tuple[ItemMarkdown, ...] = ()
-    """Only for SKUs in `prices`."""
+    separate_lines: tuple[SeparateLine, ...] = ()
+    """Only for SKUs in `prices`. Their quantities are included in `items`."""
     is_taxable: bool = False
     """The account's tax exemptions do not cover these goods, such as a farmer's dog food."""
 

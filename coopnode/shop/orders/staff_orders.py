@@ -32,7 +32,7 @@ from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.crypto.discount_codes import normalize_code
-from coopnode.protocol.decimals import decode_decimal, round_half_up
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine, select_fields
@@ -62,7 +62,7 @@ from coopnode.shop.orders import (
     stalled_orders,
 )
 from coopnode.shop.orders.amendments.drafts import discount_line, get_goods_minor
-from coopnode.shop.orders.amendments.operations import send_amendment
+from coopnode.shop.orders.amendments.operations import send_amendment, separate_lines
 from coopnode.shop.orders.amendments.rpc_schemas import OrderChanges
 from coopnode.shop.orders.customer_accounts import CompanyCustomer, get_accounts
 from coopnode.shop.orders.offer_forms import parse_delivery_date
@@ -187,16 +187,13 @@ def _set_prices(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> 
     if request.discount_code or request.addition_to:
         raise InvalidInputError("An order with its own prices can take only a discount that you enter.")
     order = operations.load_order(mailbox.tx, thread_id)
-    lines = {line.quoted["sku"]: line for line in order.total.lines if not line.is_deposit}
-    quoted = {sku: line.quoted["unit_price_minor"] for sku, line in lines.items()}
+    quoted = {line.quoted["sku"]: line.quoted["unit_price_minor"] for line in order.total.lines if not line.is_deposit}
     if prices := {sku: price for sku, price in request.prices.items() if price != quoted.get(sku)}:
         with debt_controls.checking_debt(mailbox.tx, mailbox.context, thread_id):
             send_amendment(mailbox, thread_id, OrderChanges(prices=prices))
-    for item in request.markdowns:
-        amount_minor = round_half_up(Fraction(item.quantity) * item.amount_minor / lines[item.sku].base_quantity)
-        changes = OrderChanges(discount_minor=amount_minor, is_discount_before_tax=True, discount_sku=item.sku)
-        if amount_minor:
-            send_amendment(mailbox, thread_id, changes)
+    if request.separate_lines:
+        with debt_controls.checking_debt(mailbox.tx, mailbox.context, thread_id):
+            separate_lines(mailbox, thread_id, request.separate_lines)
 
 
 def _load_withdrawn_proposal(tx: Transaction, name: str) -> tuple[OrderState, OrderEvent]:

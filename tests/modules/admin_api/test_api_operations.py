@@ -402,7 +402,7 @@ async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market:
 
 
 async def test_new_order_takes_every_field_of_the_form(market: OrderEnvironment) -> None:
-    elsewhere = {"idempotency_key", "prices", "markdowns"}  # in a header, and in the items
+    elsewhere = {"idempotency_key", "prices", "separate_lines"}  # in a header, and in the items
     assert set(CreateOrder.__struct_fields__) - set(schemas.NewOrderInput.__struct_fields__) == elsewhere
     order = {"items": [{"sku": "flour", "quantity": 53}], "note": "Call first"}
     async with serve_shop(market) as shop:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from fractions import Fraction
 from typing import cast
 
 from coopnode.protocol.allocation import allocate_by_weight
-from coopnode.protocol.decimals import PRICE_PLACES, encode_decimal, round_to_places
+from coopnode.protocol.decimals import PRICE_PLACES, Quantity, encode_decimal, round_to_places
 from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.amendments import needs_consent, preview_amendment
 from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, ShippingFee, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import OrderState, get_price
+from coopnode.protocol.orders.models import OrderState, get_price, replace_price
 from coopnode.protocol.orders.quantities import add_quantities
 from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
@@ -81,6 +82,22 @@ def _get_proposal(order: OrderState, weighing: EventBody) -> EventBody:
 def set_prices(order: OrderState, prices: Mapping[int, LinePrice]) -> OrderState:
     """Return the order with new price fields for some line numbers."""
     return preview_amendment(order, {"changes": [{"line": line, "price": price} for line, price in prices.items()]})
+
+
+def split_line(order: OrderState, number: int, quantity: Quantity, price_minor: int) -> OrderState:
+    """Return the order with a part of a line, and of its deposit, moved to a new line with another unit price."""
+    line = order.lines[number]
+    goods = replace_price(line.quoted, {"unit_price_minor": price_minor})
+    deposits = [following.quoted for following in order.lines[number + 1 : number + 2] if is_deposit(following.quoted)]
+    rest: LineChange = {"line": number, "quantity": encode_decimal(line.supplied - quantity)}
+    additions = [quoted | {"quantity": encode_decimal(quantity)} for quoted in (goods, *deposits)]
+    return preview_amendment(order, {"changes": [rest], "additions": additions})
+
+
+def find_repeated_skus(order: OrderState) -> set[str]:
+    """Return the products that have several lines, as when a till has sold them at different prices."""
+    counts = Counter(line.quoted["sku"] for line in order.lines if not is_deposit(line.quoted))
+    return {sku for sku, count in counts.items() if count > 1}
 
 
 def set_shipping_fee(order: OrderState, method: ShippingFee) -> OrderState:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from fractions import Fraction
 from typing import cast
 
@@ -17,7 +18,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal, round_half_up
 from coopnode.protocol.orders import amendments, reducer, transitions
-from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping
+from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
@@ -30,7 +31,7 @@ from coopnode.shop.orders.amendments import drafts, repricing, substitutes, view
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.offers import check_quantity
-from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.rpc_schemas import OrderView, SeparateLine
 from coopnode.shop.orders.schemas import AmendmentSchema
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.status import is_entered_by_seller
@@ -69,12 +70,32 @@ def send_amendment(mailbox: MessageBox, thread_id: bytes, changes: OrderChanges)
         if weighed.pending_amendment is None and (proposal := drafts.renew_proposal(weighed, order, body)):
             recording.send_seller_event(mailbox, weighed, proposal)
     elif is_entered_by_seller(order):
-        amended = recording.load_sale(tx, context, thread_id)
-        if amended.pending_amendment is None or substitutes.is_offer_pending(amended):
-            return
-        # The customer has agreed as they ordered: by phone or in person.
-        consent = {"amendment": amended.pending_amendment.message_id.hex()}
-        order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
+        _accept_for_customer(mailbox, thread_id)
+
+
+def separate_lines(mailbox: MessageBox, thread_id: bytes, parts: Sequence[SeparateLine]) -> None:
+    """Move goods of an order that staff have just entered to lines with their own prices. Raises InvalidInputError."""
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
+    draft = order
+    with sending.checking_event():
+        for part in parts:
+            # The quote has checked only the sum of the parts.
+            _check_quantity(mailbox.tx, mailbox.context, thread_id, order, part.sku, part.quantity)
+            draft = drafts.split_line(draft, _find_line(order, part.sku), part.quantity, part.price_minor)
+    body = drafts.build_event(order, draft)
+    assert body is not None, "each part adds a line"
+    recording.send_seller_event(mailbox, order, body)
+    _accept_for_customer(mailbox, thread_id)
+
+
+def _accept_for_customer(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Accept any pending change of an order that staff have entered, except the offer of a substitute."""
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
+    if order.pending_amendment is None or substitutes.is_offer_pending(order):
+        return
+    # The customer has agreed as they ordered: by phone or in person.
+    consent = {"amendment": order.pending_amendment.message_id.hex()}
+    order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
 
 
 def send_discount(mailbox: MessageBox, thread_id: bytes, amount_minor: int, *skus: str, booked_ms: int) -> None:
@@ -182,6 +203,7 @@ def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if is_pickup_route(order) or (is_shared and quantities.keys() - current.keys()):
         raise InvalidInputError("Products cannot be added to a group buy's order, nor changed on a pickup route.")
     for sku, quantity in quantities.items():
+        _require_one_line(order, sku)
         _check_quantity(mailbox.tx, mailbox.context, thread_id, order, sku, quantity)
     return repricing.change_quantities(mailbox, order, quantities, reprice=not (changes.keep_prices or is_shared))
 
@@ -216,10 +238,25 @@ def _check_quantity(
 
 
 def _change_prices(draft: OrderState, prices: dict[str, int]) -> OrderState:
-    numbers = {line.quoted["sku"]: number for number, line in enumerate(draft.lines) if not is_deposit(line.quoted)}
-    if unknown := prices.keys() - numbers.keys():
-        raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(min(unknown)))
-    return drafts.set_prices(draft, {numbers[sku]: {"unit_price_minor": price} for sku, price in prices.items()})
+    by_line: dict[int, LinePrice] = {
+        _find_line(draft, sku): {"unit_price_minor": price_minor} for sku, price_minor in prices.items()
+    }
+    return drafts.set_prices(draft, by_line)
+
+
+def _find_line(order: OrderState, sku: str) -> int:
+    """Return the number of a product's line. Raises InvalidInputError unless it has exactly one."""
+    _require_one_line(order, sku)
+    for number, line in enumerate(order.lines):
+        if line.quoted["sku"] == sku and not is_deposit(line.quoted):
+            return number
+    raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(sku))
+
+
+def _require_one_line(order: OrderState, sku: str) -> None:
+    """Raise InvalidInputError if a change by SKU would have to choose among lines."""
+    if sku in drafts.find_repeated_skus(order):
+        raise InvalidInputError("'{sku}' has several lines in this order. Cancel or return one instead.", sku=sku)
 
 
 def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:

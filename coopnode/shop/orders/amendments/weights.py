@@ -10,6 +10,7 @@ from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.orders.amendments.drafts import find_repeated_skus
 
 
 def is_ready_notice(event: OrderEvent) -> bool:
@@ -45,12 +46,14 @@ def list_unweighed_lines(order: OrderState) -> list[int]:
         for change in event.body.get("changes", ())
         if "quantity" in change
     }
+    repeated = find_repeated_skus(order)  # A till has weighed them, and an amendment could not choose a line.
     return [
         number
         for number, line in enumerate(order.lines)
         if line.unfulfilled
         and "weight_tolerance_bp" in line.quoted
         and number not in entered
+        and line.quoted["sku"] not in repeated
         # The buyer's consent changes `ordered` too, but not the quoted quantity.
         and line.accepted == line.ordered == decode_decimal(line.quoted["quantity"])
     ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 
 import click
@@ -406,12 +407,21 @@ def _list_ordered_skus(state: CliContext, name: str) -> list[str]:
 def _select_lines(view: rpc_schemas.OrderView, action: str, items: tuple[str, ...]) -> Iterable[list[int | str]]:
     """Yield [line number, quantity] for each `--line` option (SKU or SKU=QUANTITY), or else for all applicable lines.
 
-    Raises InvalidInputError for an unknown SKU.
+    A product with several lines is named SKU#LINE. Raises InvalidInputError for an unknown or ambiguous SKU.
     """
     get_default = _DEFAULT_QUANTITIES[action]
-    by_sku = {line.sku + (DEPOSIT_SUFFIX if line.is_deposit else ""): line for line in view.lines}
+    groups = defaultdict[str, list[rpc_schemas.OrderLineView]](list)
+    for line in view.lines:
+        groups[line.sku + (DEPOSIT_SUFFIX if line.is_deposit else "")].append(line)
+    by_sku = {f"{sku}#{line.line}" if len(lines) > 1 else sku: line for sku, lines in groups.items() for line in lines}
     for text, quantity in map(parse_sku_quantity, items or [sku for sku, line in by_sku.items() if get_default(line)]):
-        sku = match_sku(text, by_sku)
+        sku = match_sku(text, {*by_sku, *groups})
+        if len(groups.get(sku, ())) > 1:
+            raise InvalidInputError(
+                "'{sku}' has several lines in this order. Choose one of: {choices}.",
+                sku=sku,
+                choices=", ".join(f"{sku}#{line.line} ({line.unit_price.text})" for line in groups[sku]),
+            )
         if sku not in by_sku:
             if match_sku(text.rpartition("=")[0], by_sku) in by_sku:
                 raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
