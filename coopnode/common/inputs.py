@@ -124,6 +124,16 @@ def parse_local_time(text: str) -> datetime:
     return parsed
 
 
+def parse_past_time_ms(text: str, zone: tzinfo, now_ms: int) -> int | None:
+    """Parse a time in *zone*, or return None if it is empty. Raises InvalidInputError."""
+    if not text:
+        return None
+    time_ms = int(parse_local_time(text).replace(tzinfo=zone).timestamp()) * 1_000
+    if time_ms > now_ms:
+        raise InvalidInputError("Enter a time in the past, or leave this empty.")
+    return time_ms
+
+
 def parse_last_day_ms(text: str, zone: tzinfo, field: str = "") -> int:
     """Like `parse_date`, for the day's last millisecond in *zone*."""
     last_second = time(23, 59, 59, fold=1)  # the later one, where clocks go back at midnight

@@ -441,7 +441,7 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
     fields = msgspec.structs.asdict(body)
-    del fields["occurred_at_ms"]
+    del fields["occurred_at_ms"]  # `track_goods` has applied it, with the token as the sender.
     # A quote has one line for each SKU, which gets its first price. Each further price becomes a separate line.
     prices: dict[str, int] = {}
     for item in body.items:

@@ -453,6 +453,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """Only for SKUs in `prices`. Their quantities are included in `items`."""
     is_taxable: bool = False
     """The account's tax exemptions do not cover these goods, such as a farmer's dog food."""
+    occurred_at_ms: Annotated[int, Meta(ge=0, le=2**53)] | None = None
+    """When the goods were handed over, if not now. Only the stock uses it: any later count already includes them."""
 
     def list_permissions(self) -> list[Permission]:
         """Other prices, the payment, the handover and exceeding the stock need their own permissions."""

@@ -7,6 +7,8 @@ as for any other. It is exempt from the limits and the expiry that guard against
 from __future__ import annotations
 
 import re
+from collections import Counter
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from decimal import Decimal
 from fractions import Fraction
@@ -53,6 +55,7 @@ from coopnode.shop.orders import (
     customers,
     debt_controls,
     descriptions,
+    late_movements,
     loading,
     notifications,
     operations,
@@ -110,11 +113,32 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
     if repeatable.order is not None:
         return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
-    thread_id = _enter_order(mailbox, request, repeatable)
-    order = operations.load_order(tx, thread_id)
+    with _track_goods(tx, context, request):
+        thread_id = _enter_order(mailbox, request, repeatable)
+        _record_payment_and_handover(mailbox, thread_id, request)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _track_goods(tx: Transaction, context: NodeContext, request: CreateOrder) -> AbstractContextManager[None]:
+    """Return the block in which to enter an order, so that a count since its time stays right."""
+    if not request.occurred_at_ms:
+        return nullcontext()
+    if not request.is_handed_over:  # Goods that are still on the shelf were counted, and must be deducted.
+        raise InvalidInputError("Confirm that the customer has the goods, or leave this empty.").for_field(
+            "occurred_at"
+        )
+    needed = Counter[str]()
+    for item in request.items:
+        needed[item.sku] += int(validate_item_quantity(item.quantity) * 1_000)
+    return late_movements.track_goods(tx, context, request.occurred_at_ms, needed)
+
+
+def _record_payment_and_handover(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
+    """Send the events that have already happened to a new order. Raises InvalidInputError."""
+    order = operations.load_order(mailbox.tx, thread_id)
     # Goods that leave unpaid are credit, whatever the payment method is called.
     is_debt = request.account and request.is_handed_over and not request.is_paid and not is_on_account(order)
-    if is_debt and not get_accounts(tx).has_credit(context, order):
+    if is_debt and not get_accounts(mailbox.tx).has_credit(mailbox.context, order):
         raise _build_credit_error()
 
     def send(kind: OrderEventKind, **data: object) -> None:
@@ -134,7 +158,6 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
     if request.is_paid and request.is_handed_over:
         send(OrderEventKind.COMPLETE)
-    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
 def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) -> PriceSchema:
@@ -142,7 +165,8 @@ def preview_order(tx: Transaction, context: NodeContext, request: PreviewOrder) 
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, context.env.random_bytes(16).hex())
     tx.begin_savepoint()
     try:
-        order = operations.load_order(tx, _enter_order(MessageBox(tx, context), request.draft, repeatable))
+        with _track_goods(tx, context, request.draft):
+            order = operations.load_order(tx, _enter_order(MessageBox(tx, context), request.draft, repeatable))
     finally:
         tx.end_savepoint(roll_back=True)
     return PriceSchema.from_minor(order.total.total_minor, order.currency)

@@ -366,6 +366,17 @@ def test_staff_can_sell_goods_that_the_stock_lacks(env: OrderEnvironment) -> Non
         assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
 
 
+@pytest.mark.parametrize(("minutes_ago", "left"), [(3, "47"), (1, "44")])
+def test_counter_sale_with_a_stated_time_is_deducted_only_if_it_followed_the_count(
+    env: OrderEnvironment, minutes_ago: int, left: str
+) -> None:
+    env.net.clock.tick(minutes=2)
+    run(env, ChangeStock, changes=[{"sku": "flour", "quantity_milli": 47_000}])
+    env.net.clock.tick(minutes=2)
+    enter(env, 3, is_handed_over=True, occurred_at_ms=env.net["anna"].context.env.now_ms() - minutes_ago * 60_000)
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == left
+
+
 def receive_flour(env: OrderEnvironment, quantity: int) -> str:
     """Book a goods receipt, and return the quantity for sale."""
     run(env, ChangeStock, changes=[{"sku": "flour", "delta_milli": quantity * 1_000, "reason": "receipt"}])

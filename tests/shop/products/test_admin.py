@@ -327,3 +327,26 @@ async def test_movement_that_a_count_includes_can_be_entered_later(
     assert "Enter a time in the past" in await enter("2999-01-31T18:00", 400)
     assert "in this form" in await enter("yesterday", 400)
     assert undated in await enter("")
+
+
+@pytest.mark.parametrize("counted", [25, 1, 0])
+async def test_counter_sale_that_a_count_includes_can_be_entered_later(member: AdminSession, counted: int) -> None:
+    await member.node.node.execute(AddListing("pie", {"title": "Pie", "price_minor": 300, "currency": "EUR"}, 28_000))
+    await member.post_form(f"{LIST}/count", sku0="pie", quantity0=str(counted))
+    sale = {"sku0": "pie", "quantity0": "3", "is_paid": "1", "is_handed_over": "1", "occurred_at": "2026-01-31T18:00"}
+
+    async def enter(**fields: str) -> HttpResponse:
+        return await member.post_form("/admin/orders/new", **sale | fields)
+
+    async def get_quantity() -> str | None:
+        return (await member.node.node.execute(GetInventoryItem("pie"))).quantity
+
+    assert "€9.00" in parse_page(await enter(preview="1")).text
+    assert "Enter a time in the past" in parse_page(await enter(occurred_at="2999-01-31T18:00"), 400).text
+    assert "Confirm that the customer has the goods" in parse_page(await enter(is_handed_over=""), 400).text
+    for fields in ({"idempotency_key": "a"}, {"idempotency_key": "a"}, {"correct_stock": "1"}):
+        assert (await enter(**fields)).status == 303
+        assert await get_quantity() == str(counted)
+    await member.post_form(f"{LIST}/receipt", sku0="pie", quantity0="5")
+    assert (await enter(occurred_at="")).status == 303
+    assert await get_quantity() == str(counted + 5 - 3)

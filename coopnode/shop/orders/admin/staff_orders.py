@@ -10,6 +10,7 @@ from aiohttp import web
 
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.i18n import _
+from coopnode.common.inputs import parse_past_time_ms
 from coopnode.common.money import format_milli, parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
@@ -97,10 +98,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch(f"quantity{row}"):
                 if sku := form[f"sku{row}"].strip():
                     items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
+        occurred_at_ms = None
+        with errors.catch("occurred_at"):
+            occurred_at_ms = parse_past_time_ms(form.get("occurred_at", ""), context.config.zone, context.env.now_ms())
         places = await admin.node.read(lambda tx: SellerTerms(tx, context, context.member_id).offered_places)
         is_delivery = form.get("shipping_method", "") not in ("", *(place.name for place in places))
         customer = parse_customer(form, errors, needs_shipping_address=is_delivery and not form.get("account"))
-        draft = parse_form(CreateOrder, form, items=items, customer=customer)
+        draft = parse_form(CreateOrder, form, items=items, customer=customer, occurred_at_ms=occurred_at_ms)
         if "preview" in form:
             total = await admin.execute(request, PreviewOrder(draft))
             return await new_page.render(request, form, total=total)

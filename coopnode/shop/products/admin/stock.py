@@ -10,7 +10,7 @@ from aiohttp import web
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
-from coopnode.common.inputs import parse_local_time
+from coopnode.common.inputs import parse_past_time_ms
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory import lookup
@@ -27,7 +27,6 @@ from coopnode.node.inventory.rpc_schemas import (
 )
 from coopnode.node.inventory.stock_input import describe_change, parse_stock_change
 from coopnode.node.server.api import catalog
-from coopnode.node.state.context import NodeContext
 from coopnode.node.state.stock_ledger import load_deficit
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.reservations import sum_unpacked_milli
@@ -96,7 +95,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     changes.append(_parse_row(_get_sheet(request), form, row))
         occurred_at_ms = None
         with errors.catch("occurred_at"):
-            occurred_at_ms = _parse_past_time_ms(form.get("occurred_at", ""), context)
+            occurred_at_ms = parse_past_time_ms(form.get("occurred_at", ""), context.config.zone, context.env.now_ms())
         counted_at_ms = read_integer(form, "counted_at_ms")
         counted = [change.sku for change in changes if change.delta_milli is None]
         unpacked = {sku: parse_stock_quantity(form.get(f"unpacked{rows[sku]}") or "0") for sku in counted}
@@ -210,16 +209,6 @@ def _parse_row(sheet: str, form: Form, row: int) -> StockChange:
     if milli is None:
         return change
     return StockChange(sku, quantity_milli=milli, sold_milli=_parse_sold(form, row))
-
-
-def _parse_past_time_ms(text: str, context: NodeContext) -> int | None:
-    """Parse a time in the shop's zone, or return None if it is empty. Raises InvalidInputError."""
-    if not text:
-        return None
-    time_ms = int(parse_local_time(text).replace(tzinfo=context.config.zone).timestamp()) * 1_000
-    if time_ms > context.env.now_ms():
-        raise InvalidInputError("Enter a time in the past, or leave this empty.")
-    return time_ms
 
 
 def _parse_sold(form: Form, row: int) -> int:
