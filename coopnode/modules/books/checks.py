@@ -58,8 +58,6 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
         tx, DateRange(books.closed.open_day, period.last)
     ):
         yield from warnings
-    if period.splits_month and period.last > (books.closed.last_day or date.min):
-        yield Message("Entries can move to a later day until their month is closed. Import only whole months.")
     if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(CLOSED_AT_KEY):
         yield Message("A backup was restored. Later sales may be lost: compare with your last export.")
         if books.closed.is_incomplete(books.entries, period.last):

@@ -68,6 +68,11 @@ class _Books(NamedTuple):
     earlier_purchases: list[LedgerEntry]
     """Those in the periods that release 0.3 closed, on their own days."""
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the period's entries are final."""
+        return self.closed_until is not None and self.period.last <= self.closed_until
+
 
 @sharing_gil()
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
@@ -94,7 +99,11 @@ def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, can_c
 
 @sharing_gil()
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
-    """Return a period's entries or documents as a file. Raises InvalidInputError."""
+    """Return a period's entries or documents as a file. Raises InvalidInputError.
+
+    Only the files of closed periods are sure to add up, since an open day can still gain and lose entries.
+    The others are marked as provisional.
+    """
     if request.format not in schemas.EXPORT_FORMATS:
         name = truncate_input(request.format)
         choices = ", ".join(schemas.EXPORT_FORMATS)
@@ -111,6 +120,11 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
     export = exports.LedgerExport(entries, books.period, mapping, books.country)
     stem = f"{'coop_' if request.coop else ''}{books.period.first}_{books.period.last}"
     warnings = books.warnings
+    if not books.is_closed:
+        stem += "_provisional"
+        warnings.append(
+            Message("This period can still change. Close it and export again before you import it into other software.")
+        )
     if request.format == "zip":
         return schemas.BookFile(
             f"documents_{stem}.zip",

@@ -28,11 +28,6 @@ class DateRange(NamedTuple):
         """Return the days of a range of months, which are numbers such as 202612."""
         return cls(get_month_end(first).replace(day=1), get_month_end(last))
 
-    @property
-    def splits_month(self) -> bool:
-        """Whether it begins or ends within a month."""
-        return self.first.day != 1 or self.last != get_month_end(get_month(self.last))
-
     def select(self, entries: Iterable[LedgerEntry]) -> list[LedgerEntry]:
         """Return the entries that are booked on these days."""
         return [entry for entry in entries if self.first <= entry.day <= self.last]

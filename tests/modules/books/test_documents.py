@@ -43,4 +43,6 @@ def test_invoices_of_two_sellers_with_one_number_are_both_included(env: OrderEnv
     bert = env.net["bert"].context
     file = bert.database.read(export_books, bert, ExportBooks("2027-03", "zip"))
     names = [name for name in ZipFile(BytesIO(file.content)).namelist() if name.endswith(".pdf")]
-    assert (sorted(names), file.warnings) == (sorted(expected), [])
+    assert sorted(names) == sorted(expected)
+    (warning,) = file.warnings
+    assert "Close it and export again" in str(warning)

@@ -72,11 +72,6 @@ def test_advance_bears_tax_until_the_goods_are_supplied(env: OrderEnvironment) -
     assert (report(env, "sales"), report(env, "sales", "2027-04")) == ([], [("EUR", 3_000, 450, 0, 3_450)])
 
 
-@pytest.mark.parametrize(("period", "is_warned"), [("2027-03", False), ("2027-03-01..2027-03-09", True)])
-def test_part_of_an_open_month_is_provisional(env: OrderEnvironment, period: str, is_warned: bool) -> None:
-    assert ("only whole months" in str(run(env, GetBookReport, period=period)["warnings"])) is is_warned
-
-
 def test_exported_advance_names_its_customer(env: OrderEnvironment) -> None:
     sell_for_cash(env, is_handed_over=False, customer={"name": "Ida Roth"})
     assert b"Ida Roth | advance" in export(env, "hledger")
@@ -178,7 +173,7 @@ def test_cash_sale_counts_once_when_an_invoice_replaces_its_receipt(env: OrderEn
     assert (report(env, "tax"), report(env, "balance")) == (taxes, [])
     assert sorted(ZipFile(io.BytesIO(export(env, "zip"))).namelist()) == [
         *("credit-note-INV-27-00002.pdf", "invoice-INV-27-00001.pdf"),
-        *("invoice-INV-27-00003.pdf", "invoice-INV-27-00003.xml", "sales.csv"),
+        *("invoice-INV-27-00003.pdf", "invoice-INV-27-00003.xml", "sales.csv", "warnings.txt"),
     ]
 
 

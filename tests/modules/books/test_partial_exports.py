@@ -1,4 +1,4 @@
-"""Exports of consecutive days, each taken when its days are over, add up to the export of the whole period."""
+"""Exports of consecutive periods add up to the export of the whole, or are marked as provisional."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from coopnode.modules.books.rpc_schemas import CloseBooks
+from coopnode.common.inputs import parse_date_ms
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from tests.modules.books.bookkeeping import complete, export, open_shop, report, sell_for_cash, set_time
 from tests.support.order_environment import OrderEnvironment, run
@@ -85,3 +86,36 @@ def test_closed_weeks_add_up_despite_an_early_invoice(env: OrderEnvironment, cou
     }
     assert export_weekly(env, story, closes=True) == list_postings(env, "2027")
     assert report(env, "result", "2027") == [("EUR", 3_000, 0, 3_000)]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"), [("2027-03-01..2027-03-15", "2027-03-16..2027-04-30"), ("2027-03", "2027-04")]
+)
+def test_late_entry_for_an_exported_day_is_in_the_next_export(env: OrderEnvironment, first: str, second: str) -> None:
+    order = sell_for_cash(env, is_paid=False)
+    set_time(env, "2027-04-02T10:00Z")
+    complete(env)
+    run(env, CloseBooks, period=first)
+    exported = list_postings(env, first)
+    env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms("2027-03-10"))
+    set_time(env, "2027-05-02T10:00Z")
+    run(env, CloseBooks, period=second)
+    assert b"payment" in export(env, "journal", second)
+    assert exported + list_postings(env, second) == list_postings(env, "2027")
+
+
+@pytest.mark.parametrize("file_format", ["journal", "datev", "zip", "quickbooks"])
+def test_export_is_provisional_until_all_its_days_are_closed(env: OrderEnvironment, file_format: str) -> None:
+    def get_marks(period: str) -> tuple[bool, bool]:
+        file = run(env, ExportBooks, period=period, format=file_format, consultant=1_001, client=7)
+        return "provisional" in file["filename"], "Close it and export again" in str(file["warnings"])
+
+    sell_for_cash(env)
+    set_time(env, "2027-05-02T10:00Z")
+    assert get_marks("2027-03") == (True, True)
+    run(env, CloseBooks, period="2027-03-01..2027-03-07")
+    assert get_marks("2027-03-01..2027-03-07") == (False, False)
+    assert get_marks("2027-03-01..2027-03-08") == (True, True)
+    run(env, CloseBooks, period="2027-03")
+    assert get_marks("2027-03") == (False, False)
+    assert get_marks("2027-03-01..2027-04-30") == (True, True)

@@ -238,11 +238,14 @@ async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
         "Issue missing documents" in parse_page(await member.post_form("/admin/books/close", period=period), 400).text
     )
     location = (await member.post_form("/admin/books/complete", period=period)).headers["Location"]
-    assert "Tax by rate and country" in parse_page(await member.get(location)).text
+    text = parse_page(await member.get(location)).text
+    assert ("Tax by rate and country" in text, "can still change" in text) == (True, True)
+    refused = await member.post_form("/admin/books/export", period="2020-01-01..2020-01-15")
+    assert "Close the period first" in parse_page(refused, 400).text
     await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
     location = (await member.post_form("/admin/books/close", period="2020-01")).headers["Location"]
     text = parse_page(await member.get(location)).text
-    assert ("Closed until" in text, "Cash" in text) == (True, True)
+    assert ("Closed until" in text, "Cash" in text, "can still change" in text) == (True, True, False)
     form = {"period": "2020", "format": "datev", "consultant": "1001", "client": "1", "chart": "04", "currency": ""}
     assert (await member.post_form("/admin/books/export", **form)).status == 200
     mapping = {"name:assets:money:cash": "Till", "number:assets:money:cash": "1601", "coop": ""}

@@ -254,7 +254,8 @@ def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp
     assert "coopnode books complete" in anna.invoke("books", "show", "2027").output
     assert len(anna.run_json("books", "complete", "2027")["numbers"]) == 1
     assert anna.run_json("books", "close", "2020-05")["closed_until"] == "2020-05-31"
-    assert anna.run_json("books", "export", str(file), "2020-Q2")["warnings"] == []
+    assert "Close it and export again" in anna.invoke("books", "export", str(file), "2020-Q2").output
+    assert anna.run_json("books", "export", str(file), "2020-05")["warnings"] == []
     assert "1,2020-05-31,payment,,2027-00001,bert,assets:money:cash,9.50,EUR" in file.read_text()
     assert "Enter a period" in anna.run_failing("books", "show", "2027-13")
 
