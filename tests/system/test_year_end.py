@@ -171,6 +171,20 @@ def test_treasurer_cannot_free_money_by_calling_it_tax(year: TradingYear, tax: s
     assert 10_000 in [entry["amount"]["minor"] for entry in totals["excess_entries"]]
 
 
+@pytest.mark.parametrize("payee", ["Tax office", "Print shop", ""])
+def test_members_see_which_expenses_needed_no_vote_because_they_are_tax(year: TradingYear, payee: str) -> None:
+    set_time(year.env, "2028-01-10T09:00Z")
+    year.record("contribution", "119", tax_amount="19", name="Bank")
+    year.record("expense", "19", tax_amount="19", name=payee, description="Leaflets")
+    year.record("expense", "11.90", tax_amount="1.90", name="Printer", allow_excess=True)
+    (totals,) = year.run("bert", GetTreasuryReport, period="2028")["currencies"]
+    kinds = {entry["payee"]: entry["kind"] for entry in totals["entries"]}
+    assert kinds == {"Bank": "contribution", payee: "tax_payment", "Printer": "expense"}
+    cash_book = year.run("bert", ExportJournal, format="csv", period="2028")["text"]
+    assert f"2028-01-10,tax_payment,{payee},-19.00,EUR,Leaflets" in cash_book
+    assert "2028-01-10,expense,Printer,-11.90" in cash_book
+
+
 def test_tax_refund_does_not_lower_what_may_be_paid_later(year: TradingYear) -> None:
     set_time(year.env, "2028-01-10T09:00Z")
     year.record("contribution", "500", name="Church")
@@ -335,6 +349,20 @@ def test_member_who_leaves_is_charged_once(year: TradingYear) -> None:
     assert not year.env.net["bert"].context.require_state().is_member(year.env.net["anna"].member_id)
     assert [year.get_annual_figures(period)["fees"] for period in ("2027", "2028")] == [595, -95]
     assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == -595
+
+
+def test_former_member_is_told_that_their_books_lack_the_last_payment(year: TradingYear) -> None:
+    def is_warned(member: str) -> bool:
+        return "You have left" in str(year.run(member, GetBookReport, period="2028-01")["warnings"])
+
+    sell_for_cash(year.env, items=PANS)
+    publish_all_accounts(year.env.post)
+    assert not is_warned("anna")
+    leave(year.env.post, "anna")
+    set_time(year.env, "2028-01-10T09:00Z")
+    year.run("cara", MarkStatementPaid, member="anna", period="2027-12")
+    assert year.ask_hledger("anna", ALWAYS)["Assets:Co-op clearing account"] == -595
+    assert is_warned("anna")
 
 
 def test_buyers_books_have_prepaid_credit_a_taxed_rebate_and_the_invoice(year: TradingYear) -> None:

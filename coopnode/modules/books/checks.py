@@ -73,6 +73,8 @@ def iter_shop_warnings(tx: Transaction, context: NodeContext, books: ShopBooks, 
     if names := _join(books.unbilled_purchases):
         yield Message("Purchases whose invoice or credit note you still lack: {names}.", names=names)
     yield from _explain_clearing_account(tx, context, books, period.last)
+    if context.has_left and any(sum_postings(books.entries, account) for account in (Account.COOP, Account.SHARE)):
+        yield Message("You have left, so these books lack later payments to and from the co-op. Book them elsewhere.")
     accrued = [entry for entry in period.select(books.derived) if entry.type == ACCRUAL and entry.net_minor > 0]
     if names := _join(entry.party for entry in accrued if entry.account is Account.COMMISSION_INCOME):
         yield Message("Commissions that are booked without tax until you invoice them: {names}.", names=names)

@@ -245,8 +245,8 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
             )
     for row in totals.approvals:
         output.print_line(f"Approved by vote {row.proposal[:8]}: {row.amount.text}, {row.spent.text} spent.")
-    if entries := list(map(_format_entry, totals.entries)):
-        output.print_table(("entry", "kind", "payer or payee", ">amount", "note"), entries)
+    if entries := [(output.format_time(entry.at_ms)[:10], *_format_entry(entry)) for entry in totals.entries]:
+        output.print_table(("date", "entry", "kind", "payer or payee", ">amount", "note"), entries)
     for entry in totals.excess_entries:
         output.print_line(f"Exceeds what was approved or is due: {entry.amount.text} to {entry.payee} ({entry.id})")
 

@@ -9,7 +9,7 @@ from coopnode.common import i18n
 from coopnode.common.i18n import format_month
 from coopnode.common.schemas import Json
 from coopnode.protocol.treasury.journal import JournalEntryKind
-from coopnode.shop.treasury.rpc_schemas import TreasuryMonthView
+from coopnode.shop.treasury.rpc_schemas import TAX_PAYMENT, TreasuryMonthView
 
 _ = i18n._
 WIDTH = 1_000
@@ -18,6 +18,8 @@ HEIGHT = 100
 
 def format_entry_kind(kind: str) -> str:
     """Return the label for a kind of entry in the accounting journal."""
+    if kind == TAX_PAYMENT:
+        return _("Tax payment")
     labels = {
         JournalEntryKind.FEE: _("Fee"),
         JournalEntryKind.FEE_REFUND: _("Fee refund"),

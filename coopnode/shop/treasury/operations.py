@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from datetime import UTC, date
 
+from msgspec.structs import replace
+
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.common.i18n import Message, to_date
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
@@ -29,6 +31,8 @@ from coopnode.shop.invoices.bank_accounts import AccountNumbers
 from coopnode.shop.invoices.bank_details import parse_account
 from coopnode.shop.invoices.settings import load_bank_country
 from coopnode.shop.ledger import exports
+from coopnode.shop.ledger.accounts import Account
+from coopnode.shop.ledger.entries import LedgerEntry
 from coopnode.shop.ledger.mapping import load_mapping
 from coopnode.shop.ledger.periods import ONE_DAY, DateRange, describe_late_booking, get_month, parse_past_day
 from coopnode.shop.treasury import audits, billing_statements, payouts, reports, views
@@ -37,6 +41,7 @@ from coopnode.shop.treasury.funding import FundedStatement
 from coopnode.shop.treasury.journal_books import MAX_BOOKING_DELAY
 from coopnode.shop.treasury.rpc_schemas import (
     FILE_EXTENSIONS,
+    TAX_PAYMENT,
     ExportJournal,
     ExportStatements,
     GetStatement,
@@ -312,8 +317,15 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
     entries = CoopBooks(tx, context).list_all_entries()
     export = exports.LedgerExport(days.select(entries), days, load_mapping(tx, is_coop=True))
     if request.format == "csv":
+        # The cash book has no accounts that would show a tax payment.
+        export = replace(export, entries=list(map(_name_tax_payment, export.entries)))
         return TreasuryExport(exports.write_cash_book(export))
     return TreasuryExport(exports.write_hledger(export, (entry for entry in entries if entry.day < days.first)))
+
+
+def _name_tax_payment(entry: LedgerEntry) -> LedgerEntry:
+    is_tax_payment = entry.type == journal.JournalEntryKind.EXPENSE and entry.party_account is Account.TAX_OFFICE
+    return replace(entry, type=TAX_PAYMENT) if is_tax_payment else entry
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:

@@ -17,6 +17,8 @@ from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.bank_accounts import NationalFields
 
+TAX_PAYMENT = "tax_payment"
+"""The kind that is shown for an expense that is all tax. It needs no vote, so members must be able to tell."""
 FILE_EXTENSIONS = {"csv": "csv", "hledger": "journal"}
 """By export format."""
 

@@ -191,9 +191,11 @@ def _build_dispute_view(
 def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> JournalEntryView:
     row = entry.reversal
     get_name = catalog.get_member_name
+    # It is checked against the tax that is owed, so a vote that it names has not approved it.
+    is_tax_payment = entry.kind is journal.JournalEntryKind.EXPENSE and entry.is_tax_payment
     return JournalEntryView(
         id=entry.entry_id.hex(),
-        kind=entry.kind.value,
+        kind=rpc_schemas.TAX_PAYMENT if is_tax_payment else entry.kind.value,
         at_ms=entry.at_ms,
         amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
         is_income=entry.kind in journal.INCOME_KINDS,
@@ -201,7 +203,7 @@ def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> Jo
         recorded_by=get_name(entry.treasurer_id),
         month=entry.month if entry.kind in journal.PER_MEMBER_KINDS else 0,
         description=entry.record.get("description", ""),
-        proposal=None if entry.poll_id is None else entry.poll_id.hex(),
+        proposal=None if entry.poll_id is None or is_tax_payment else entry.poll_id.hex(),
         reversal=ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason) if row else None,
     )
 

@@ -86,6 +86,27 @@ async def test_treasurer_records_and_exports_entries(member: AdminSession, treas
     assert (await member.get("/admin/treasury?period=soon")).status == 400
 
 
+async def test_tax_payment_does_not_pass_for_an_approved_expense(
+    member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    approval = reports.ApprovedSpending(bytes(32), "Leaflets", 500, "EUR")
+    monkeypatch.setattr(reports, "list_approved_spending", lambda *_: [approval])
+    post = partial(member.post_form, "/admin/treasury", tax_amount="19")
+    assert (await post(kind="contribution", amount="119", name="Bank")).status == 303
+    assert (await post(kind="expense", amount="19", name="Print shop", proposal="0000")).status == 303
+    text = parse_page(await member.get("/admin/treasury")).text
+    assert ("Tax payment" in text, "View approving vote" in text) == (True, False)
+
+
+@pytest.mark.parametrize("path", ["/admin/treasury", "/admin/treasury/statement", "/admin/bills"])
+async def test_former_member_is_told_to_ask_before_paying(node: RunningNode, member: AdminSession, path: str) -> None:
+    assert "Ask the treasurer for the amount" not in parse_page(await member.get(path)).text
+    context = node.node.context
+    members = context.require_state().members
+    members[context.member_id] = replace(members[context.member_id], status="left")
+    assert "Ask the treasurer for the amount" in parse_page(await member.get(path)).text
+
+
 async def test_report_shows_members_chart_approvals_and_discrepancies(
     member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
