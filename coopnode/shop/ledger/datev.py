@@ -113,7 +113,7 @@ def write_datev(export: LedgerExport, client: DatevClient, now: datetime) -> byt
         raise InvalidInputError("Enter the DATEV consultant number, client number and chart from your accountant.")
     first, last = export.period
     if first.year != last.year:
-        raise InvalidInputError("A DATEV file covers at most one calendar year. Choose a shorter period.")
+        raise InvalidInputError("A DATEV file covers at most one calendar year. Export each year separately.")
     currency = export.require_currency() or "EUR"
     header = (
         f'"EXTF";700;21;"Buchungsstapel";13;{now:%Y%m%d%H%M%S}000;;"RE";"";"";{client.consultant};{client.client};'
