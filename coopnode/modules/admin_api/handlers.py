@@ -442,20 +442,18 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
 def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
     fields = msgspec.structs.asdict(body)
     del fields["occurred_at_ms"]  # `track_goods` has applied it, with the token as the sender.
-    # A quote has one line for each SKU, which gets its first price. Each further price becomes a separate line.
+    # A quote has one line for each SKU. The till has rounded each item by itself, so further items get their own lines.
+    priced_skus = {item.sku for item in body.items if item.price_minor is not None}
     prices: dict[str, int] = {}
-    for item in body.items:
-        if item.price_minor is not None:
-            prices.setdefault(item.sku, item.price_minor)
-    separate: dict[tuple[str, int], Quantity] = {}
-    for item in (item for item in body.items if item.sku in prices):
+    lines = []
+    for item in (item for item in body.items if item.sku in priced_skus):
         if item.price_minor is None:
             raise InvalidInputError("Give every item of '{sku}' a price, or none.", sku=truncate_input(item.sku))
-        if item.price_minor != prices[item.sku]:
-            key = item.sku, item.price_minor
-            separate[key] = decode_decimal(separate.get(key, 0) + _check_quantity(item.quantity))
-    lines = tuple(SeparateLine(sku, quantity, price_minor) for (sku, price_minor), quantity in separate.items())
-    order = call.execute(CreateOrder(**fields, prices=prices, separate_lines=lines))
+        if item.sku in prices:
+            lines.append(SeparateLine(item.sku, decode_decimal(_check_quantity(item.quantity)), item.price_minor))
+        else:
+            prices[item.sku] = item.price_minor
+    order = call.execute(CreateOrder(**fields, prices=prices, separate_lines=tuple(lines)))
     return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
 
 

@@ -472,8 +472,8 @@ class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fie
         Natural | None,
         describe_field(
             "The unit price that you charged, gross or net like the line's `unit_price`. "
-            "Default: the current price. Needs customer_prices:write. Items with the same SKU and price become one "
-            "line. A SKU's further prices are the order's last lines, and a return credits the price of its line."
+            "Default: the current price. Needs customer_prices:write. Each item with a price is its own line, for "
+            "rounding and returns. Those that repeat a SKU come last."
         ),
     ] = None
 

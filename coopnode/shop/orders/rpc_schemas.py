@@ -398,7 +398,7 @@ class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
 
 
 class SeparateLine(Struct, frozen=True):
-    """A part of an order's item that was sold at another price, such as one dented can of three."""
+    """A part of an order's item that was priced by itself, such as a dented can or a second piece of cheese."""
 
     sku: str
     quantity: Quantity

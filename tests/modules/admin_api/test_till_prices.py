@@ -31,7 +31,7 @@ def list_lines(order: Any) -> list[tuple[int | str, int]]:
     ("items", "listing", "lines", "credits_minor"),
     [
         ([(2, 500), (1, 200)], {}, [(2, 500), (1, 200)], {0: 500, 1: 200}),
-        ([(1, 0), (1, 600), (1, 0), (1, 450)], {}, [(2, 0), (1, 600), (1, 450)], {0: 0, 1: 600, 2: 450}),
+        ([(1, 0), (1, 600), (1, 0), (1, 450)], {}, [(1, 0), (1, 600), (1, 0), (1, 450)], {0: 0, 1: 600, 3: 450}),
         ([(2, 500), (1, 200)], {"tax_included": False}, [(2, 500), (1, 200)], {1: 214, 0: 535}),
         ([(2, 500), (1, 200)], {"deposit_minor": 15}, [(2, 500), (2, 15), (1, 200), (1, 15)], {2: 215, 0: 515}),
         ([(3, 400), (1, 200)], {"price_tiers": [[4, 400]]}, [(3, 400), (1, 200)], {1: 200, 0: 400}),
@@ -65,6 +65,35 @@ async def test_last_goods_are_sold_by_weight_at_two_prices(market: OrderEnvironm
         assert (await shop.json("GET /stock/jam"))["quantity"] == 1, "nothing is owed, and nothing was put back"
         result = await shop.json("POST /order-actions", {"orders": [order["id"]], "action": "next"})
         assert not result["skipped"]
+
+
+@pytest.mark.parametrize(
+    ("items", "listing", "total_minor"),
+    [
+        ([("0.372", 2_490), ("0.215", 2_490)], {"unit": "KGM", "quantity_step": "0.001"}, 926 + 535),
+        ([("0.105", 2_490)] * 3, {"unit": "KGM", "quantity_step": "0.25", "weight_tolerance_bp": 1_000}, 3 * 261),
+        ([("0.5", 199)] * 2, {"unit": "MTR", "quantity_step": "0.5"}, 2 * 100),
+        ([(1, 125)] * 2, {"base_quantity": 10}, 2 * 13),
+    ],
+)
+async def test_each_item_is_rounded_as_on_its_label(
+    market: OrderEnvironment, items: list[tuple[int | str, int]], listing: dict[str, Any], total_minor: int
+) -> None:
+    async with serve_shop(market) as shop:
+        order = await sell(shop, *items, **listing)
+        assert (order["status"], order["total"]["minor"], order["balance_due"]["minor"]) == (
+            "completed",
+            total_minor,
+            0,
+        )
+
+
+async def test_long_receipt_with_one_item_for_each_scan(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.json("PUT /products/jam", PRODUCT | {"deposit_minor": 15})
+        items = [{"sku": "jam", "quantity": 1, "price_minor": 500}] * 100
+        order = await shop.json("POST /orders", {"items": items, "is_paid": True, "is_handed_over": True})
+        assert (order["status"], order["total"]["minor"]) == ("completed", 100 * 515)
 
 
 async def test_each_price_needs_a_whole_number_of_counted_goods(market: OrderEnvironment) -> None:
