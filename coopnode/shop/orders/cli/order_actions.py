@@ -70,7 +70,7 @@ _order_argument = click.argument("name", metavar="ORDER")
 
 
 def _lines_option(function: F) -> F:
-    text = "Limit to this product. Repeatable. Default: all applicable lines."
+    text = "Limit to this product, or to SKU#LINE if it has several lines. Repeatable. Default: all applicable lines."
     return click.option("--line", "lines", multiple=True, metavar="SKU[=QUANTITY]", help=text)(function)
 
 
