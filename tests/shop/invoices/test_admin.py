@@ -240,8 +240,8 @@ async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
     location = (await member.post_form("/admin/books/complete", period=period)).headers["Location"]
     text = parse_page(await member.get(location)).text
     assert ("Tax by rate and country" in text, "can still change" in text) == (True, True)
-    refused = await member.post_form("/admin/books/export", period="2020-01-01..2020-01-15")
-    assert "Close the period first" in parse_page(refused, 400).text
+    download = await member.post_form("/admin/books/export", period="2020-01-01..2020-01-15")
+    assert "2020-01-15_provisional" in download.headers["Content-Disposition"]
     await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
     location = (await member.post_form("/admin/books/close", period="2020-01")).headers["Location"]
     text = parse_page(await member.get(location)).text
