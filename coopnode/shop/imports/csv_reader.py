@@ -17,6 +17,7 @@ from itertools import islice
 from pathlib import Path
 from typing import TextIO
 
+from coopnode.common.gil import open_text
 from coopnode.common.i18n import Message
 from coopnode.shop.imports import table_sources
 from coopnode.shop.imports.encodings import CODE_PAGES, detect_encoding
@@ -54,7 +55,7 @@ class CsvTable(table_sources.TableSource):
         return replace(self, encoding=code_page)
 
     def iter_raw_rows(self) -> Iterator[table_sources.RawRow | BadRow]:
-        with self.path.open(encoding=self.encoding, errors="replace", newline="") as file:
+        with open_text(self.path, self.encoding, newline="") as file:
             reader = csv.reader(iter_lines(file, self.path), delimiter=self.delimiter)
             number = 0
             while True:

@@ -12,6 +12,7 @@ from typing import cast
 
 from msgspec import Struct
 
+from coopnode.common.gil import open_text
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -43,7 +44,7 @@ def matches_format(names: frozenset[str]) -> bool:
 
 def read_listings(source: NdjsonSource, _context: ReadContext) -> Iterator[ImportedListing | BadRow]:
     """Yield a listing for each line."""
-    with source.path.open(encoding="utf-8", errors="replace") as file:
+    with open_text(source.path, "utf-8") as file:
         number = 0
         while line := file.readline(MAX_LINE_CHARS):
             number += 1

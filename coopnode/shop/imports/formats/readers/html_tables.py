@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
+from coopnode.common.gil import open_text
 from coopnode.node.inventory.html_to_text import html_to_text
 from coopnode.shop.imports import table_sources
 from coopnode.shop.imports.encodings import detect_encoding
@@ -72,7 +73,7 @@ def _iter_rows(path: Path, encoding: str) -> Iterator[tuple[int, list[str]]]:
 def _split_rows(path: Path, encoding: str) -> Iterator[str]:
     """Yield the text before the first row, then each row. Raises UnreadableFileError if one is too long."""
     rest = ""
-    with path.open(encoding=encoding, errors="replace") as file:
+    with open_text(path, encoding) as file:
         while text := file.read(_READ_CHARS):
             *rows, rest = _ROW.split(rest + text)
             yield from rows

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from coopnode.common.gil import open_text
 from coopnode.shop.imports.csv_reader import iter_lines
 from coopnode.shop.imports.encodings import detect_encoding
 from coopnode.shop.imports.models import SourceRow
@@ -44,7 +45,7 @@ class RecordSource(Struct, frozen=True):
     def iter_lines(self, legacy_encoding: str, *, is_quoted: bool = False) -> Iterator[LineRecord]:
         """Yield the non-empty lines, split at semicolons. Raises UnreadableFileError."""
         encoding = "utf-8-sig" if self.is_utf8 else legacy_encoding
-        with self.path.open(encoding=encoding, errors="replace") as file:
+        with open_text(self.path, encoding) as file:
             for number, line in enumerate(iter_lines(file, self.path), 1):
                 try:
                     fields = next(csv.reader([line], delimiter=";")) if is_quoted else line.split(";")

@@ -21,6 +21,7 @@ from typing import NoReturn
 
 import msgspec
 
+from coopnode.common.gil import READ_BLOCK_BYTES
 from coopnode.common.i18n import Message
 from coopnode.shop.imports.archives import TemporaryPath
 from coopnode.shop.imports.column_names import describe_price_column
@@ -237,7 +238,7 @@ def _extract_sheets(path: Path, directory: Path, *unhidden: str) -> int:
 def _iter_rows(
     directory: Path, number: int, sheet: Sheet, *, reads_styles: bool = False
 ) -> Iterator[tuple[int, list[str]]]:
-    with (directory / str(number)).open("rb") as file:
+    with (directory / str(number)).open("rb", buffering=READ_BLOCK_BYTES) as file:
         for line in file:
             row, cells, styles = json.loads(line)
             if row not in sheet.hidden_rows:

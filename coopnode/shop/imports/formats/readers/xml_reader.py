@@ -16,6 +16,7 @@ from typing import Any
 from xml.etree.ElementTree import Element
 from xml.parsers import expat
 
+from coopnode.common.gil import READ_BLOCK_BYTES
 from coopnode.common.i18n import Message
 from coopnode.shop.imports.models import BadRow, SourceRow
 from coopnode.shop.imports.table_sources import UnreadableFileError
@@ -58,7 +59,7 @@ class XmlSource:
         Malformed XML ends the iteration with a BadRow. Raises UnreadableFileError like `open_xml`.
         """
         reader = _StreamingParser(self.path, frozenset(tags))
-        with self.path.open("rb") as file:
+        with self.path.open("rb", buffering=READ_BLOCK_BYTES) as file:
             while block := file.read(_BLOCK_BYTES):
                 try:
                     reader.feed(block)
