@@ -78,12 +78,17 @@ class _Books(NamedTuple):
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
     """Return the figures of a period."""
     books = _load_books(tx, context, request.period, is_coop=request.coop)
-    return _build_report(tx, context, books, can_close=not request.coop or is_treasurer(tx, context))
+    return _build_report(tx, context, books, is_coop=request.coop)
 
 
-def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, can_close: bool) -> schemas.BookReport:
+def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, is_coop: bool) -> schemas.BookReport:
     first, last = books.period
-    is_in_eu = follows_eu_rules(SellerTerms(tx, context, context.member_id).tax_table.origin)
+    terms = SellerTerms(tx, context, context.member_id)
+
+    def get_registration(place: str, name: str) -> str:
+        # The shop's numbers are not the co-op's.
+        return "" if is_coop else terms.saved_tax_table.get_registration(place, name)
+
     return schemas.BookReport(
         first_day=str(first),
         last_day=str(last),
@@ -91,9 +96,14 @@ def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, can_c
         undocumented=books.undocumented,
         warnings=books.warnings,
         tables=reports.build_tables(
-            books.entries, first, partial(_get_party, tx, context), books.country, is_in_eu=is_in_eu
+            books.entries,
+            first,
+            partial(_get_party, tx, context),
+            get_registration,
+            books.country,
+            is_in_eu=follows_eu_rules(terms.tax_table.origin),
         ),
-        can_close=can_close,
+        can_close=not is_coop or is_treasurer(tx, context),
     )
 
 
@@ -304,7 +314,7 @@ def _prepare_closing(
     )
     warnings = list(checks.iter_shop_warnings(tx, context, books, period))
     closed = _Books(period, books.entries, max(last, books.closed.last_day or last), books.country, warnings, [], [])
-    return prepared, _build_report(tx, context, closed, can_close=True)
+    return prepared, _build_report(tx, context, closed, is_coop=False)
 
 
 def _save_closing(tx: Transaction, context: NodeContext, prepared: closings.PreparedClosing) -> None:

@@ -94,11 +94,15 @@ def build_tables(
     entries: Sequence[LedgerEntry],
     first_day: date,
     get_party: Callable[[LedgerEntry], str],
+    get_registration: Callable[[str, str], str],
     country: str,
     *,
     is_in_eu: bool,
 ) -> dict[str, ReportTable]:
-    """Return a period's report, given all entries up to its end. *get_party* names an entry's party."""
+    """Return a period's report, given all entries up to its end.
+
+    *get_party* names an entry's party. *get_registration* returns the seller's number for a place and tax name, or "".
+    """
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
     booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
     supplies = [entry for entry in booked if entry.account in _NET.accounts and not entry.is_purchase]
@@ -119,7 +123,7 @@ def build_tables(
         "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
         "result": _sum(Message("Result"), booked, "currency", *_RESULT),
         "tax_due": _sum_tax_due(booked, country),
-        "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else ()),
+        "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else (), get_registration),
         "tax": _sum(Message("Tax by rate and country"), taxed, _BY_TAX, _NET, _TAX),
         "taxed_advances": _sum(Message("Of that, advance payments less those supplied"), advances, _BY_TAX, _NET, _TAX),
         "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
@@ -273,7 +277,7 @@ def _sum_postponed_tax(entries: Iterable[LedgerEntry]) -> ReportTable:
     return replace(table, rows=[row for row in table.rows if row.amounts[0].minor])
 
 
-def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
+def _sum_by_jurisdiction(sales: Iterable[LedgerEntry], get_registration: Callable[[str, str], str]) -> ReportTable:
     """Return what a sales tax return asks for. A sale counts under each of its taxes, an export under none."""
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
@@ -295,7 +299,7 @@ def _sum_by_jurisdiction(sales: Iterable[LedgerEntry]) -> ReportTable:
     rows = [
         _build_row(
             [place, name],
-            [accounts.get_place_name(place), name],
+            [accounts.get_place_name(place), " · ".join(filter(None, (name, get_registration(place, name))))],
             (amounts[key] for key in titles),
             currency,
         )

@@ -48,7 +48,11 @@ def test_invoices_and_report_keep_gst_and_pst_apart(columbia: OrderEnvironment) 
         ("CA-BC", "PST", 11_000, 11_000, 770),
         ("CA-ON", "HST", 11_000, 0, 1_430),
     ]
-    assert [row["texts"][0] for row in rows] == ["Canada", "British Columbia", "Ontario"]
+    assert [row["texts"] for row in rows] == [
+        ["Canada", "GST · 123456782RT0001"],
+        ["British Columbia", "PST · PST-1234-5678"],
+        ["Ontario", "HST"],
+    ]
     assert report(columbia, "tax_due", year) == [("CA", 2_530, 0, 2_530, 2_530), ("CA-BC", 770, 0, 770, 770)]
     assert b"liabilities:tax:CA-BC:PST,-7.70" in run(columbia, ExportBooks, period=year)["content"]
 
