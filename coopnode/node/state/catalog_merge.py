@@ -219,7 +219,7 @@ def report_stock(tx: Transaction, branch: BranchRecords) -> None:
     """Ask the operator to check the stock that differs in a branch which cannot be merged, or is unpublished here."""
     keys = {key for collection, key in branch if collection == STOCK}
     keys.update(catalog_history.load_derived_edits(tx).digests.get(STOCK, ()))
-    _report_names(tx, {records.split_stock_key(key)[0] for key in keys})
+    report_names(tx, {records.split_stock_key(key)[0] for key in keys})
 
 
 def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogChanges) -> None:
@@ -233,10 +233,11 @@ def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogCh
             names.add(records.split_stock_key(key)[0] if collection == STOCK else key.decode(errors="replace"))
         if collection != STOCK and merged[collection, key] is None:
             del merged[collection, key]
-    _report_names(tx, names)
+    report_names(tx, names)
 
 
-def _report_names(tx: Transaction, names: set[str]) -> None:
+def report_names(tx: Transaction, names: set[str]) -> None:
+    """Ask the operator to check these SKUs or other catalog keys."""
     if names:
         with fork_report.edit_report(tx) as report:
             report.doubtful_records = sorted({*report.doubtful_records, *names})[:_MAX_REPORTED_RECORDS]

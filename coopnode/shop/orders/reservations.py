@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from coopnode.common.schemas import Json
 from coopnode.node.inventory.hooks import find_stock_source, stock_changed_here
-from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.node.p2p.messaging.send_receive import MessageThread, load_thread
 from coopnode.node.state import catalog_merge, fork_report, stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
@@ -33,6 +33,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import apply_message
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury.sales import MAX_CLOCK_LEAD_MS
 from coopnode.shop.buyers.guests import limits as guest_limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
@@ -209,7 +210,8 @@ def reconcile_recovered_order(
     merged_ms = catalog_merge.get_stock_merged_until_ms(tx)
     times_ms = tx.messages.get_times_ms(thread_id)
     recovered = tx.messages.get_times_ms(thread_id, first_seq)
-    newer = {message_id for message_id, at_ms in times_ms.items() if at_ms >= restored_ms}
+    recovered |= _date_answered_messages(thread, order, times_ms, recovered)
+    newer = {message_id for message_id, at_ms in (times_ms | recovered).items() if at_ms >= restored_ms}
     # An old disk image works on until it notices the rollback. The lost copy has not seen that work either.
     forked_ms = min(recovered.values(), default=restored_ms)
     own_ids = {message.message_id for message in thread.by_author.get(order.seller, ())} - recovered.keys()
@@ -233,6 +235,23 @@ def reconcile_recovered_order(
                 unmerged[sku].append(StockMovement(key, change_milli, thread_id, repeats_ms=at_ms))
     if unmerged:
         sync_order_stock(tx, context, thread_id, order, unmerged)
+
+
+def _date_answered_messages(
+    thread: MessageThread, order: OrderState, times_ms: Mapping[bytes, int], recovered: Mapping[bytes, int]
+) -> dict[bytes, int]:
+    """Return the time of our first answer to each of the buyer's messages that seems to have arrived after it.
+
+    A message whose receipt was lost comes again as if it were new. Only a recovered answer shows that it is not.
+    """
+    received = thread.by_author.get(order.buyer, ())
+    return {
+        message.message_id: times_ms[answer.message_id]
+        for answer in reversed(thread.by_author.get(order.seller, ()))
+        if answer.message_id in recovered
+        for message in received[: answer.get_read_count(order.buyer)]
+        if times_ms[message.message_id] > times_ms[answer.message_id]
+    }
 
 
 def record_as_deducted(tx: Transaction, thread_id: bytes, before: OrderState | None, after: OrderState | None) -> None:
@@ -305,6 +324,8 @@ def sync_order_stock(
         if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if edits:
+        if _may_repeat_lost_change(tx, order):
+            catalog_merge.report_names(tx, {edit.sku for edit in edits})
         stock_ledger.queue_edits(tx, context, edits)
         context.publish(tx)
     milli_by_sku = _get_reservable_quantities(tx, context, terms, thread_id, order) if expires_at_ms else sold
@@ -312,6 +333,23 @@ def sync_order_stock(
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def _may_repeat_lost_change(tx: Transaction, order: OrderState) -> bool:
+    """Return whether the merged stock of a lost copy may already reflect what the buyer has just asked for.
+
+    If that copy's receipt and answer were lost with it, nothing shows whether it ever got the message.
+    """
+    if not (merged_ms := catalog_merge.get_stock_merged_until_ms(tx)):
+        return False
+    restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+    times_ms = tx.messages.get_times_ms(order.history[0].message.thread_id)
+    return any(
+        event.side is OrderSide.BUYER
+        and event.message.sent_at_ms < restored_ms <= times_ms.get(event.message.message_id, 0)
+        and event.message.sent_at_ms <= merged_ms + MAX_CLOCK_LEAD_MS
+        for event in order.history[-2:]  # The last one may be our acceptance.
+    )
 
 
 def is_guest_gone(order: OrderState, quoted_at_ms: int) -> bool:

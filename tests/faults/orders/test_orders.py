@@ -10,7 +10,9 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from coopnode.node.p2p.messaging import recovery
-from coopnode.node.state import restore_detection
+from coopnode.node.state import fork_report, restore_detection
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders import reservations
 from tests.faults.orders import __main__
 from tests.faults.orders.market import MarketInvariantError, SimulatedMarket, remove_templates
@@ -109,6 +111,53 @@ def test_lost_order_is_detected_without_resend(market: SimulatedMarket, monkeypa
 def test_lost_order_is_recovered_by_resend(market: SimulatedMarket) -> None:
     restore_backup_from_before_order(market)
     assert market.count_sold()["anna", "some"] == 1
+
+
+def place_order_after_backup(market: SimulatedMarket) -> None:
+    market.back_up("anna")
+    market.tick(1)
+    market.buy("bert", "anna", "some", 3, agrees=False, is_guest=False)
+    market.post.deliver_all()
+    market.tick(1)
+    market.send_event(0, OrderSide.BUYER, OrderEventKind.PLACE_ORDER, whole=True)
+
+
+def list_doubtful_skus(market: SimulatedMarket) -> list[str]:
+    return market.net["anna"].context.database.read(fork_report.load_report).doubtful_records
+
+
+@pytest.mark.parametrize("retries_at_once", [False, True])
+def test_sale_whose_receipt_was_lost_is_deducted_once(market: SimulatedMarket, retries_at_once: bool) -> None:
+    place_order_after_backup(market)
+    market.deliver("bert", lost="answer")
+    market.post.deliver_all()  # The acceptance arrives, but bert has no proof that anna got the order.
+    market.restore("anna")
+    if retries_at_once:
+        market.post.retry_now("bert")
+        market.post.deliver_all()
+    market.settle()
+    assert market.get_stock("anna")["some"] == 9
+    assert list_doubtful_skus(market) == []
+
+
+@pytest.mark.parametrize(("lost", "doubtful"), [("", []), ("answer", ["some"])])
+@pytest.mark.parametrize("is_canceled", [False, True])
+def test_stock_is_reported_if_nothing_shows_that_a_message_had_arrived(
+    market: SimulatedMarket, is_canceled: bool, lost: str, doubtful: list[str]
+) -> None:
+    place_order_after_backup(market)
+    if is_canceled:
+        market.post.deliver_all()
+        market.tick(1)
+        market.send_event(0, OrderSide.BUYER, OrderEventKind.CANCEL, whole=True)
+    market.deliver("bert", lost=lost)
+    if not lost:
+        market.post.deliver_all()
+    market.restore("anna")
+    if lost:
+        market.uncertain_stock_shops.add("anna")  # The change is made twice, which only a count can show.
+    market.settle()
+    assert list_doubtful_skus(market) == doubtful
 
 
 def restore_with_equal_backlog(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -60,7 +60,10 @@ class MessageThread(Struct, frozen=True):
     @property
     def has_gaps(self) -> bool:
         """Whether messages are missing, because they are in transit or being recovered after a restore."""
-        return any(len(self.by_author[author]) < number for author, number in self.next_numbers.items())
+        known_counts = list(self.next_numbers.items())
+        for sent in filter(None, self.by_author.values()):  # A reply can return before the message that it answers.
+            known_counts += zip(sent[-1].recipients, sent[-1].read_counts, strict=True)
+        return any(len(self.by_author.get(author, ())) < count for author, count in known_counts)
 
     def without(self, message_ids: Container[bytes]) -> MessageThread:
         """Return the thread as it was before some messages, and so before their authors' later ones."""

@@ -199,7 +199,7 @@ def test_planted_cancellation_blocks_shipment_without_reply_check(
     monkeypatch.setattr(messages.DirectMessage, "get_read_count", lambda *_: 0)
     assert deliver(market, "anna", make_envelope(hidden, bert, anna)) == messaging_envelopes.RECEIVED
     assert market.view_order("anna", order)["status"] == "accepted"
-    with pytest.raises(InvalidInputError, match="canceled"):
+    with pytest.raises(InvalidInputError, match="have not arrived"):
         market.send_event("anna", order, "shipment")
 
 
