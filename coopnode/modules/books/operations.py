@@ -84,11 +84,7 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
 def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, is_coop: bool) -> schemas.BookReport:
     first, last = books.period
     terms = SellerTerms(tx, context, context.member_id)
-
-    def get_registration(place: str, name: str) -> str:
-        # The shop's numbers are not the co-op's.
-        return "" if is_coop else terms.saved_tax_table.get_registration(place, name)
-
+    rates = [] if is_coop else terms.saved_tax_table.list_all_rates()  # The shop's numbers are not the co-op's.
     return schemas.BookReport(
         first_day=str(first),
         last_day=str(last),
@@ -99,7 +95,7 @@ def _build_report(tx: Transaction, context: NodeContext, books: _Books, *, is_co
             books.entries,
             first,
             partial(_get_party, tx, context),
-            get_registration,
+            reports.collect_registrations(rates),
             books.country,
             is_in_eu=follows_eu_rules(terms.tax_table.origin),
         ),

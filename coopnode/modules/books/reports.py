@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, date
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message, format_month, to_date
+from coopnode.common.money import format_tax_rate
 from coopnode.modules.books.rpc_schemas import ReportRow, ReportTable
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.ledger import accounts
 from coopnode.shop.ledger.accounts import EXPENSE_ACCOUNTS, INCOME_ACCOUNTS, Account
 from coopnode.shop.ledger.entries import LedgerEntry
-from coopnode.shop.ledger.jurisdictions import BookedTax, get_tax_office, is_value_added
+from coopnode.shop.ledger.jurisdictions import BookedTax, assign_tax, get_tax_office, is_value_added
 from coopnode.shop.ledger.postings import post, sum_postings
 from coopnode.shop.orders import walk_in_empties
 from coopnode.shop.payments.views import get_kind_label
+from coopnode.shop.taxes.models import DestinationRate
 from coopnode.shop.treasury.billing_statements import get_due_ms
 
 _DEBIT = 1
@@ -94,14 +96,14 @@ def build_tables(
     entries: Sequence[LedgerEntry],
     first_day: date,
     get_party: Callable[[LedgerEntry], str],
-    get_registration: Callable[[str, str], str],
+    registrations: Mapping[tuple[str, str], str],
     country: str,
     *,
     is_in_eu: bool,
 ) -> dict[str, ReportTable]:
     """Return a period's report, given all entries up to its end.
 
-    *get_party* names an entry's party. *get_registration* returns the seller's number for a place and tax name, or "".
+    *get_party* names an entry's party. *registrations* is the result of `collect_registrations`.
     """
     booked = [entry for entry in entries if entry.day >= first_day and not entry.is_opening]
     booked = [entry for entry in booked if entry.account is not Account.TAX_OFFICE]  # Settling changes no return.
@@ -123,7 +125,7 @@ def build_tables(
         "sales": _sum(Message("Sales"), sales, "currency", _NET, _TAX, _ROUNDING, _GROSS),
         "result": _sum(Message("Result"), booked, "currency", *_RESULT),
         "tax_due": _sum_tax_due(booked, country),
-        "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else (), get_registration),
+        "jurisdictions": _sum_by_jurisdiction(taxed if has_jurisdictions else (), registrations),
         "tax": _sum(Message("Tax by rate and country"), taxed, _BY_TAX, _NET, _TAX),
         "taxed_advances": _sum(Message("Of that, advance payments less those supplied"), advances, _BY_TAX, _NET, _TAX),
         "oss": _sum(Message("One-stop shop (OSS)"), oss, "country tax_percent", _NET, _TAX),
@@ -138,6 +140,16 @@ def build_tables(
         "accounts": _build_trial_balance(entries, first_day),
         "documents": _sum(Message("Documents"), sales, "number document_day party", _NET, _TAX, _GROSS),
     }
+
+
+def collect_registrations(rates: Iterable[DestinationRate]) -> dict[tuple[str, str], str]:
+    """Return the seller's registration numbers, by the place and the name under which each tax is booked."""
+    registrations = {}
+    for rate in (rate for rate in rates if rate.registration):
+        taxes = assign_tax(BookedTax(rate.place, rate.name, format_tax_rate(rate.rate_bp), 0))
+        if len(taxes) == 1:  # A rate that stands for two taxes does not say whose number it has.
+            registrations[taxes[0].place, taxes[0].name] = rate.registration
+    return registrations
 
 
 def _is_documented(entry: LedgerEntry) -> bool:
@@ -277,7 +289,7 @@ def _sum_postponed_tax(entries: Iterable[LedgerEntry]) -> ReportTable:
     return replace(table, rows=[row for row in table.rows if row.amounts[0].minor])
 
 
-def _sum_by_jurisdiction(sales: Iterable[LedgerEntry], get_registration: Callable[[str, str], str]) -> ReportTable:
+def _sum_by_jurisdiction(sales: Iterable[LedgerEntry], registrations: Mapping[tuple[str, str], str]) -> ReportTable:
     """Return what a sales tax return asks for. A sale counts under each of its taxes, an export under none."""
     sums = defaultdict[tuple[str, str, str], Counter[str]](Counter)
     for entry in sales:
@@ -299,7 +311,7 @@ def _sum_by_jurisdiction(sales: Iterable[LedgerEntry], get_registration: Callabl
     rows = [
         _build_row(
             [place, name],
-            [accounts.get_place_name(place), " · ".join(filter(None, (name, get_registration(place, name))))],
+            [accounts.get_place_name(place), " · ".join(filter(None, (name, registrations.get((place, name)))))],
             (amounts[key] for key in titles),
             currency,
         )

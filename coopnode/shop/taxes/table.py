@@ -91,10 +91,6 @@ class TaxTable:
         """Return every row, by place."""
         return [rate for place in self.places for rate in self.list_rates(place)]
 
-    def get_registration(self, place: str, name: str) -> str:
-        """Return the seller's number for a tax, which all its rows share, or "" if there is none."""
-        return next((rate.registration for rate in self.list_rates(place) if rate.name == name), "")
-
     def list_required_fields(self, country: str) -> list[str]:
         """Return which of `region` and `postcode` the tax in a country depends on."""
         names = []

@@ -67,6 +67,15 @@ def test_gst_that_was_entered_for_a_province_is_federal(env: OrderEnvironment, r
     assert report(env, "tax_due", year) == [("CA", 550, 0, 550, 550), ("CA-BC", 770, 0, 770, 770)]
 
 
+def test_report_shows_the_number_of_gst_that_was_entered_for_a_province(env: OrderEnvironment) -> None:
+    move_shop(env, "CA", "V6B 1A1")
+    run(env, SetTaxRate, destination="CA-BC", percent="5", name="GST", registration="123456782RT0001")
+    run(env, SetTaxRate, destination="CA-BC", percent="7", name="PST", priority=2)
+    invoice(env, "CA V8W 1A1")
+    rows = run(env, GetBookReport, period=get_day(env, 0)[:4])["tables"]["jurisdictions"]["rows"]
+    assert [row["texts"] for row in rows] == [["Canada", "GST · 123456782RT0001"], ["British Columbia", "PST"]]
+
+
 def test_certificates_and_rates_hold_for_their_place_and_days(texas: OrderEnvironment) -> None:
     run(texas, SetCustomerTerms, customer="bert", status="approved")
     certificate = {"customer": "bert", "place": "US-TX", "certificate": "320"}
