@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
+from itertools import takewhile
 from types import MappingProxyType
 
 from msgspec.structs import replace
@@ -24,6 +25,7 @@ from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine
@@ -33,7 +35,6 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import apply_message
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.protocol.treasury.sales import MAX_CLOCK_LEAD_MS
 from coopnode.shop.buyers.guests import limits as guest_limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
@@ -245,12 +246,16 @@ def _date_answered_messages(
     A message whose receipt was lost comes again as if it were new. Only a recovered answer shows that it is not.
     """
     received = thread.by_author.get(order.buyer, ())
-    return {
-        message.message_id: times_ms[answer.message_id]
+    first_answers = {
+        message.message_id: answer.message_id
         for answer in reversed(thread.by_author.get(order.seller, ()))
-        if answer.message_id in recovered
+        if order.buyer in answer.recipients
         for message in received[: answer.get_read_count(order.buyer)]
-        if times_ms[message.message_id] > times_ms[answer.message_id]
+    }
+    return {
+        message_id: times_ms[answer_id]
+        for message_id, answer_id in first_answers.items()
+        if answer_id in recovered and times_ms[message_id] > times_ms[answer_id]
     }
 
 
@@ -344,11 +349,12 @@ def _may_repeat_lost_change(tx: Transaction, order: OrderState) -> bool:
         return False
     restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
     times_ms = tx.messages.get_times_ms(order.history[0].message.thread_id)
+    *earlier, latest = order.history  # The latest event may be our acceptance.
+    unanswered = (latest, *takewhile(lambda event: event.side is OrderSide.BUYER, reversed(earlier)))
     return any(
-        event.side is OrderSide.BUYER
-        and event.message.sent_at_ms < restored_ms <= times_ms.get(event.message.message_id, 0)
-        and event.message.sent_at_ms <= merged_ms + MAX_CLOCK_LEAD_MS
-        for event in order.history[-2:]  # The last one may be our acceptance.
+        message.sent_at_ms < restored_ms <= times_ms.get(message.message_id, 0)
+        and message.sent_at_ms <= merged_ms + MAX_CLOCK_SKEW_MS
+        for message in (event.message for event in unanswered if event.side is OrderSide.BUYER)
     )
 
 

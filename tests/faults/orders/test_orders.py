@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import io
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from coopnode.node.p2p.messaging import recovery
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state import fork_report, restore_detection
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -140,6 +142,26 @@ def test_sale_whose_receipt_was_lost_is_deducted_once(market: SimulatedMarket, r
     assert list_doubtful_skus(market) == []
 
 
+def test_answer_that_returns_later_leaves_the_stock_alone() -> None:
+    with closing(SimulatedMarket(3)) as market:
+        place_order_after_backup(market)
+        market.deliver("bert", lost="answer")
+        market.deliver("anna")
+        market.net.clock.tick(1)
+        market.send_event(0, OrderSide.SELLER, OrderEventKind.COMMENT, whole=True)
+        market.deliver("anna", lost="request")  # cora keeps it for bert
+        market.net.clock.tick(1)
+        market.restock("anna", "last", 1)  # so that the merged stock is newer than the comment
+        market.restore("anna")
+        market.post.publish_contacts()
+        for _ in range(3):
+            market.tick(1)
+            market.post.retry_now("bert")
+            market.post.deliver_all()
+        market.settle()
+        assert market.get_stock("anna")["some"] == 9
+
+
 @pytest.mark.parametrize(("lost", "doubtful"), [("", []), ("answer", ["some"])])
 @pytest.mark.parametrize("is_canceled", [False, True])
 def test_stock_is_reported_if_nothing_shows_that_a_message_had_arrived(
@@ -154,10 +176,38 @@ def test_stock_is_reported_if_nothing_shows_that_a_message_had_arrived(
     if not lost:
         market.post.deliver_all()
     market.restore("anna")
+    market.tick(1)
+    market.send_event(0, OrderSide.BUYER, OrderEventKind.COMMENT, whole=True)
     if lost:
         market.uncertain_stock_shops.add("anna")  # The change is made twice, which only a count can show.
     market.settle()
     assert list_doubtful_skus(market) == doubtful
+
+
+def test_order_from_long_after_the_last_stock_change_is_not_reported(market: SimulatedMarket) -> None:
+    market.back_up("anna")
+    market.tick(1)
+    market.restock("anna", "some", 1)
+    market.tick(60)
+    market.buy("bert", "anna", "some", 3, agrees=False, is_guest=False)
+    market.post.deliver_all()
+    market.send_event(0, OrderSide.BUYER, OrderEventKind.PLACE_ORDER, whole=True)
+    market.restore("anna")
+    market.settle()
+    assert market.get_stock("anna")["some"] == 10
+    assert list_doubtful_skus(market) == []
+
+
+@pytest.mark.parametrize(("buyer", "has_gaps"), [("bert", True), ("anna", False)])
+def test_answered_message_is_awaited_only_if_another_member_can_resend_it(
+    market: SimulatedMarket, buyer: str, has_gaps: bool
+) -> None:
+    market.buy(buyer, "anna", "some", 3, agrees=True, is_guest=buyer == "anna")
+    market.settle()
+    thread = market.net["anna"].context.database.read(load_thread, market.orders[0].thread_id)
+    assert thread.first_message is not None
+    placement = thread.by_author[thread.first_message.author][-1]
+    assert thread.without({placement.message_id}).has_gaps == has_gaps
 
 
 def restore_with_equal_backlog(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -61,8 +61,13 @@ class MessageThread(Struct, frozen=True):
     def has_gaps(self) -> bool:
         """Whether messages are missing, because they are in transit or being recovered after a restore."""
         known_counts = list(self.next_numbers.items())
-        for sent in filter(None, self.by_author.values()):  # A reply can return before the message that it answers.
-            known_counts += zip(sent[-1].recipients, sent[-1].read_counts, strict=True)
+        # A reply can return before the message that it answers. Nobody can resend what never left its member's node.
+        for reply in (sent[-1] for sent in self.by_author.values() if sent):
+            known_counts += (
+                (party, count)
+                for party, count in zip(reply.recipients, reply.read_counts, strict=True)
+                if get_party_member_id(party) != reply.member_id
+            )
         return any(len(self.by_author.get(author, ())) < count for author, count in known_counts)
 
     def without(self, message_ids: Container[bytes]) -> MessageThread:
