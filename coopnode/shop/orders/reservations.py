@@ -26,7 +26,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
-from coopnode.protocol.messaging.messages import is_guest_party
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
@@ -345,6 +345,8 @@ def _may_repeat_lost_change(tx: Transaction, order: OrderState) -> bool:
 
     If that copy's receipt and answer were lost with it, nothing shows whether it ever got the message.
     """
+    if get_party_member_id(order.buyer) == get_party_member_id(order.seller):  # Nobody resends our guests' messages.
+        return False
     if not (merged_ms := catalog_merge.get_stock_merged_until_ms(tx)):
         return False
     restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
