@@ -188,7 +188,8 @@ async def close_month(owner: Person, site: str) -> dict[str, Decimal]:
     for row in await owner.page.locator("#jurisdictions tbody tr").all():
         place, name, *_, tax = await row.locator("th, td").all_inner_texts()
         if amount := Decimal(re.sub(r"[^\d.-]", "", tax)):
-            taxes[f"{place} {name}".strip(" –")] = amount
+            tax_name, _, _registration = name.partition(" · ")
+            taxes[f"{place} {tax_name}".strip(" –")] = amount
     return taxes
 
 
