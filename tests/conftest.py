@@ -10,6 +10,7 @@ import gc
 import os
 import shutil
 import signal
+import sys
 import tempfile
 import threading
 from collections.abc import Generator, Iterator
@@ -237,6 +238,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         is_realistic = item.get_closest_marker("e2e") or item.path.parent.name == "browser"
         if is_realistic and item.get_closest_marker("long"):
             raise pytest.UsageError(f"{item.nodeid} is marked `long`, but CI must run all end-to-end and browser tests")
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """In CI, show a failure at once, because a run that is cut off never reaches its summary."""
+    if report.failed and os.environ.get("CI"):
+        sys.stdout.write(f"\n{report.nodeid} failed in {report.when}:\n{report.longreprtext}\n")
+        sys.stdout.flush()
 
 
 @pytest.hookimpl(wrapper=True)
