@@ -18,6 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from coopnode.common.garbage_collector import loading_modules
 from coopnode.node.storage import Database
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.faults import workloads
@@ -80,8 +81,7 @@ def sweep(directory: Path, seconds: float, seed: int, max_points: int, mutation:
     All fsyncs and sends come first, followed by the writes between them, which leave a transaction half written.
     """
     recorder = SyscallRecorder()
-    base = directory / "base"
-    run_forked(lambda: workloads.create_coop(base), directory)
+    create_initial_coop(directory / "base")
     points = []
     writes = []
     for name in workloads.WORKLOADS:
@@ -102,6 +102,12 @@ def sweep(directory: Path, seconds: float, seed: int, max_points: int, mutation:
             f"{point}: {failure}" for failure in check_in_subprocess(lambda: verify_recovery(directory), directory)
         ]
     return {"killed": killed, "points": len(points), "writes": len(writes), "wrong": failures}
+
+
+def create_initial_coop(directory: Path) -> None:
+    """Create the co-op in this process, so that the forked ones inherit the code that it loads."""
+    with loading_modules():
+        workloads.create_coop(directory)
 
 
 def _run_until_crash(recorder: SyscallRecorder, directory: Path, point: CrashPoint, mutation: str) -> int:

@@ -18,7 +18,13 @@ from pathlib import Path
 from coopnode.common.errors import NodeError
 from coopnode.node.storage import StorageError
 from tests.faults import workloads
-from tests.faults.crashes import HEAD_MARKER, check_in_subprocess, open_recorded_nodes, run_forked, verify_recovery
+from tests.faults.crashes import (
+    HEAD_MARKER,
+    check_in_subprocess,
+    create_initial_coop,
+    open_recorded_nodes,
+    verify_recovery,
+)
 from tests.faults.io_recorder import SyscallRecorder, read_log, run_recorded
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.faults.workloads import PublishedHeads
@@ -50,7 +56,7 @@ def sweep(directory: Path, seconds: float, seed: int, max_points: int) -> dict[s
     """Test random points, alternating between workloads. The recorder must be preloaded."""
     recorder = SyscallRecorder()
     rng = random.Random(seed)
-    run_forked(lambda: workloads.create_coop(directory / "base"), directory)
+    create_initial_coop(directory / "base")
     points = []
     failures = []
     for name in workloads.WORKLOADS:

@@ -17,6 +17,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import compress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -147,9 +148,15 @@ def install_markers(emit: Callable[[str, Path, str], None]) -> None:
 
 def hash_database(connection: sqlite3.Connection) -> str:
     """Return a hash of all rows in a database."""
-    digest = hashlib.sha256()
-    tables = connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name").fetchall()
-    for (name,) in tables:
+    names = [
+        name for (name,) in connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name")
+    ]
+    digest = hashlib.sha256(repr(names).encode())
+    if not names:
+        return digest.hexdigest()
+    # This runs for every commit, and one query for the many empty tables is much quicker than one for each.
+    checks = ", ".join(f'EXISTS (SELECT 1 FROM "{name}")' for name in names)
+    for name in compress(names, connection.execute(f"SELECT {checks}").fetchall()[0]):
         digest.update(repr((name, connection.execute(f'SELECT * FROM "{name}"').fetchall())).encode())
     return digest.hexdigest()
 

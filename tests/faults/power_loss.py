@@ -19,7 +19,7 @@ from pathlib import Path, PurePosixPath
 
 from coopnode.node.storage import Database
 from tests.faults import workloads
-from tests.faults.crashes import HEAD_MARKER, check_in_subprocess, open_recorded_nodes, run_forked
+from tests.faults.crashes import HEAD_MARKER, check_in_subprocess, create_initial_coop, open_recorded_nodes, run_forked
 from tests.faults.io_recorder import AcknowledgedStates, RecordedEvent, SyscallRecorder, read_log, run_recorded
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.faults.workloads import PublishedHeads
@@ -252,9 +252,9 @@ def _record(recorder: SyscallRecorder, directory: Path, name: str, mutation: str
         for workload in workloads.WORKLOADS.values():
             workload(market)
 
-    if (name == WORKING and run_forked(lambda: workloads.create_coop(live_dir), directory)) or run_forked(
-        record_workloads if name == WORKING else record_setup, directory
-    ):
+    if name == WORKING:
+        create_initial_coop(live_dir)
+    if run_forked(record_workloads if name == WORKING else record_setup, directory):
         raise RuntimeError((directory / "error").read_text())
     return WriteTrace(name, initial_dir, list(read_log(log)))
 
