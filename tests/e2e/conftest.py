@@ -12,6 +12,7 @@ from tests.e2e.fault_proxy import ProxyNetwork
 from tests.e2e.moving_shops import make_shop
 from tests.e2e.servers import mail, pebble
 from tests.e2e.shop_process import ShopProcess, start_all
+from tests.support.next_release import build_next_release
 
 __all__ = ["mail", "make_shop", "pebble"]
 
@@ -32,6 +33,12 @@ def start_shop(tmp_path: Path) -> Iterator[Callable[[str], ShopProcess]]:
     yield make
     for shop in shops:
         shop.kill()
+
+
+@pytest.fixture(scope="session")
+def next_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The next release. Tests share it, because each copy of the package needs its own fork server."""
+    return build_next_release(tmp_path_factory.mktemp("next"))
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -68,11 +67,7 @@ def lose_disk(shop: ShopProcess) -> None:
 
 def restore(shop: ShopProcess, sheet: str, *args: str) -> subprocess.CompletedProcess[str]:
     """Run `coopnode restore`, which must succeed, on the shop's machine."""
-    command = [*shop.command_prefix, sys.executable, "-m", "coopnode", "--home", str(shop.home), "restore", *args]
-    # Without a terminal, the prompt reads the key from standard input.
-    result = subprocess.run(
-        command, input=f"{sheet}\n", capture_output=True, text=True, timeout=150, start_new_session=True, check=False
-    )
+    result = shop.try_cli("restore", *args, stdin=f"{sheet}\n")
     assert result.returncode == 0, result.stderr
     return result
 

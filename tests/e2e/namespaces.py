@@ -7,11 +7,13 @@ apply their rules for Internet peers.
 
 from __future__ import annotations
 
+import ctypes
 import os
 import shutil
 import subprocess
 import tempfile
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Literal
@@ -79,6 +81,11 @@ class NetworkNamespace:
         user_options = [] if os.geteuid() == 0 else ["--user", "--preserve-credentials"]
         return ["nsenter", "--target", str(self.process.pid), *user_options, "--net", "--"]
 
+    @property
+    def enter(self) -> Callable[[], None]:
+        """A function that can be pickled, and moves the single-threaded process that calls it into this namespace."""
+        return partial(_enter_namespace_of, self.process.pid)
+
     def run(self, *args: str) -> str:
         """Run a command in the namespace and return its output."""
         result = subprocess.run([*self.command_prefix, *args], capture_output=True, text=True, check=False)
@@ -96,6 +103,14 @@ class NetworkNamespace:
         for pipe in (self.process.stdin, self.process.stdout):
             if pipe is not None:
                 pipe.close()
+
+
+def _enter_namespace_of(pid: int) -> None:
+    setns = ctypes.CDLL(None, use_errno=True).setns  # `os` has it only from Python 3.12
+    for kind in ("net",) if os.geteuid() == 0 else ("user", "net"):
+        with Path(f"/proc/{pid}/ns/{kind}").open("rb") as file:
+            if setns(file.fileno(), 0) != 0:
+                raise OSError(ctypes.get_errno(), f"cannot enter the {kind} namespace of process {pid}")
 
 
 class VirtualHost(NetworkNamespace):

@@ -21,7 +21,8 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.state import keystore
 from coopnode.node.storage.engines import open_read_only
-from tests.support.fork_server import ForkedCommand, list_changed_variables, run_forked
+from tests.e2e.namespaces import NetworkNamespace
+from tests.support.fork_server import ForkedCommand, list_changed_variables, run_forked, use_source
 
 TIMEOUT_SECONDS = 60.0
 
@@ -48,8 +49,12 @@ class ShopProcess:
     def __init__(self, home: Path) -> None:
         self.home = home
         self.process: subprocess.Popen[bytes] | ForkedCommand | None = None
+        self.source_dir: Path | None = None
+        """The copy of the package from which the next node and commands are forked, or None for this checkout."""
+        self.namespace: NetworkNamespace | None = None
+        """The network namespace in which they run."""
         self.command_prefix: list[str] = []
-        """Prefix for the command that starts the node, for example to enter a network namespace."""
+        """Prefix for the command that starts the node. It takes a new interpreter, which is slower than a fork."""
         self.module = "coopnode"
         """The Python module to run as the node."""
 
@@ -81,9 +86,13 @@ class ShopProcess:
 
     # Commands
 
-    def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
+    def try_cli(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run a CLI command and return the completed process."""
-        return run_forked(["--home", str(self.home), *args], timeout_s=120)
+        with use_source(self.source_dir):
+            return run_forked(["--home", str(self.home), *args], timeout_s=150, setup=self._get_setup(), stdin=stdin)
+
+    def _get_setup(self) -> Callable[[], None] | None:
+        return None if self.namespace is None else self.namespace.enter
 
     def cli(self, *args: str) -> str:
         """Run a CLI command, assert that it succeeds, and return its output."""
@@ -130,7 +139,8 @@ class ShopProcess:
                 command = [*self.command_prefix, sys.executable, "-m", self.module, *args]
                 self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
             else:
-                self.process = ForkedCommand(args, stdout=log_path, stderr=log_path)
+                with use_source(self.source_dir):
+                    self.process = ForkedCommand(args, stdout=log_path, stderr=log_path, setup=self._get_setup())
 
     def _is_up(self) -> bool:
         assert self.process is not None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -44,7 +43,7 @@ def shops(tmp_path: Path) -> Iterator[list[ShopProcess]]:
             network = internet if listen_address is None else internet.add_router("100.64.0").add_router()
             host = network.add_host()
             shop = ShopProcess.create(tmp_path, name, host=listen_address or host.address, port=PORT)
-            shop.command_prefix = host.command_prefix
+            shop.namespace = host
             created.append(shop)
         start_all(created)
         yield created
@@ -77,10 +76,10 @@ def list_relays_in_use(hidden: list[ShopProcess]) -> set[str]:
     return {get_direct_url(url) for url in urls if is_circuit_url(url)}
 
 
-def run_beside(shop: ShopProcess, *args: str) -> subprocess.CompletedProcess[str]:
-    """Run Python in a shop's network namespace."""
-    command = [*shop.command_prefix, sys.executable, *args]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+def fetch_dashboard(shop: ShopProcess) -> str:
+    """Log in from the shop's own machine."""
+    assert shop.namespace is not None
+    return shop.namespace.run(sys.executable, "-c", ADMIN_PAGE_SCRIPT, shop.rpc("login")["urls"][0])
 
 
 def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops: list[ShopProcess]) -> None:
@@ -132,7 +131,6 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
     birch.kill()
     for shop in hidden:
         wait_until(lambda shop=shop: shop.rpc("status")["connectivity"]["members"]["state"] == "cut_off", "the cut-off")  # type: ignore[misc]
-    doctor = run_beside(cedar, "-m", "coopnode", "--home", str(cedar.home), "doctor")
+    doctor = cedar.try_cli("doctor")
     assert (doctor.returncode, CUT_OFF_TEXT in doctor.stdout) == (1, True), doctor.stdout + doctor.stderr
-    dashboard = run_beside(dogwood, "-c", ADMIN_PAGE_SCRIPT, dogwood.rpc("login")["urls"][0])
-    assert CUT_OFF_TEXT in dashboard.stdout, dashboard.stderr
+    assert CUT_OFF_TEXT in fetch_dashboard(dogwood)

@@ -211,7 +211,7 @@ def test_mdns_impostor_reads_nothing(tmp_path: Path) -> None:
             for name, host in (("anna", anna_host), ("bert", bert_host))
         ]
         for shop, host in ((anna, anna_host), (bert, bert_host)):
-            shop.command_prefix = host.command_prefix
+            shop.namespace = host
             stack.callback(shop.kill)
         start_all(shops)
         create_coop(shops)

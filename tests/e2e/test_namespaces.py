@@ -60,7 +60,7 @@ def start_on_hosts(bridge: VirtualBridge, tmp_path: Path) -> Iterator[StartOnHos
         for name, host in zip(names, hosts, strict=True):
             listen_address = hidden.get(name, host.address)
             shop = ShopProcess.create(tmp_path, name, host=listen_address, port=PORT)
-            shop.command_prefix = host.command_prefix
+            shop.namespace = host
             shops.append(shop)
         start_all(shops)
         return shops, hosts
@@ -209,9 +209,9 @@ def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
         ShopProcess.create(tmp_path, "birch", port=PORT),
         ShopProcess.create(tmp_path, "cedar", port=PORT),
     ]
-    hub.command_prefix = server.command_prefix
+    hub.namespace = server
     for shop in (birch, cedar):
-        shop.command_prefix = bridge.add_router().add_host().command_prefix
+        shop.namespace = bridge.add_router().add_host()
     sheet = create_sheet(hub)
     try:
         start_all(shops)

@@ -52,7 +52,7 @@ def add_shop(internet: VirtualBridge, tmp_path: Path) -> Iterator[AddShop]:
 
     def add(name: str, machine: VirtualHost, **settings: Any) -> ShopProcess:
         shops.append(ShopProcess.create(tmp_path, name, port=PORT, **settings))
-        shops[-1].command_prefix = machine.command_prefix
+        shops[-1].namespace = machine
         return shops[-1]
 
     yield add

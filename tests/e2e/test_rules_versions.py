@@ -8,32 +8,26 @@ from pathlib import Path
 import pytest
 
 from coopnode.protocol.governance.versions import SUPPORTED_VERSION
+from tests.e2e.mixed_versions import hold_vote, search_and_order
 from tests.e2e.orders import INITIAL_STOCK, add_stock, wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_same_roots, wait_until
-from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
-from tests.support.next_release import NEXT_RULES, build_next_release
+from tests.support.next_release import NEXT_RULES
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 
 @pytest.fixture
-def next_source(tmp_path: Path) -> Path:
-    return build_next_release(tmp_path / "next")
-
-
-@pytest.fixture
 def shops(tmp_path: Path) -> Iterator[list[ShopProcess]]:
-    members = [VersionedShop.create(tmp_path, name) for name in ("anna", "bert", "cora")]
+    members = [ShopProcess.create(tmp_path, name) for name in ("anna", "bert", "cora")]
     yield members
     for member in members:
         member.kill()
 
 
 def install(shop: ShopProcess, source: Path | None) -> None:
-    assert isinstance(shop, VersionedShop)
     shop.stop()
-    shop.use_source(source)
+    shop.source_dir = source
     shop.start()
     wait_until(lambda: shop.rpc("status")["publication"]["state"] == "ready", "the node to be ready")
 
@@ -109,9 +103,8 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     hold_vote(bert, shops, "Open on Sundays?")
     bert.cli("minutes", "verify")
 
-    assert isinstance(bert, VersionedShop)
     bert.stop()
-    bert.use_source(None)
+    bert.source_dir = None
     assert f"The co-op uses rules version {NEXT_RULES}" in bert.try_cli("status").stderr
 
 

@@ -11,27 +11,22 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.mixed_versions import hold_vote, search_and_order
 from tests.e2e.orders import INITIAL_STOCK, add_stock, get_order, get_stock_quantity, wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_same_roots, wait_for_sync, wait_until
-from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
-from tests.support.next_release import FUTURE_COLLECTION, build_next_release
+from tests.support.next_release import FUTURE_COLLECTION
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
-@pytest.fixture(scope="module")
-def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_next_release(tmp_path_factory.mktemp("future"))
-
-
 @pytest.fixture
-def shops(future_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
+def shops(next_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
     """Anna and Cora run the future version, and Bert the current one."""
     members: list[ShopProcess] = []
     for name in ("anna", "bert", "cora"):
-        shop = VersionedShop(tmp_path / name)
-        shop.use_source(None if name == "bert" else future_source)
+        shop = ShopProcess(tmp_path / name)
+        shop.source_dir = None if name == "bert" else next_source
         members.append(shop)
         shop.cli("init", "--name", name, "--port", "0")
         shop.write_settings(discovery="false")
@@ -42,9 +37,8 @@ def shops(future_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
         member.kill()
 
 
-def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], future_source: Path) -> None:
+def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], next_source: Path) -> None:
     anna, bert, cora = shops
-    assert isinstance(bert, VersionedShop)
     create_coop([bert, anna, cora])  # A co-op starts with the latest rules that its founder's release has.
     for shop in shops:
         add_stock(shop)
@@ -62,7 +56,7 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], f
     wait_for_same_roots(shops, 3)
 
     bert.stop()
-    bert.use_source(future_source)
+    bert.source_dir = next_source
     bert.start()
     wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the upgraded node to be ready")
     wait_for_sync(shops)
@@ -70,12 +64,12 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], f
     hold_vote(bert, shops, "And on Tuesdays?")
 
 
-def switch_version(shops: list[VersionedShop], source_dir: Path | None) -> None:
+def switch_version(shops: list[ShopProcess], source_dir: Path | None) -> None:
     """Stop all of these nodes, and then start them with another version."""
     for shop in shops:
         shop.stop()
-        shop.use_source(source_dir)
-    start_all([*shops])
+        shop.source_dir = source_dir
+    start_all(shops)
     wait_until(lambda: all(shop.rpc("status")["publication"]["state"] == "ready" for shop in shops), "readiness")
 
 
@@ -84,17 +78,15 @@ def sell_at_counter(shop: ShopProcess) -> str:
     return str(shop.cli_json("order", "create", "flour", "--paid", "--handed-over")["id"])
 
 
-def test_two_of_four_roll_back_and_lose_nothing(future_source: Path, tmp_path: Path) -> None:
-    anna, bert, cora, _ = shops = [VersionedShop.create(tmp_path, name) for name in ("anna", "bert", "cora", "dora")]
-    assert isinstance(bert, VersionedShop)
-    assert isinstance(cora, VersionedShop)
+def test_two_of_four_roll_back_and_lose_nothing(next_source: Path, tmp_path: Path) -> None:
+    anna, bert, cora, _ = shops = [ShopProcess.create(tmp_path, name) for name in ("anna", "bert", "cora", "dora")]
     try:
         start_all(shops)
         create_coop(shops)
         add_stock(bert)
         wait_for_relays(shops, 3)
 
-        switch_version([bert, cora], future_source)
+        switch_version([bert, cora], next_source)
         bert.cli("config", "set", "motto", "Fresh daily")
         orders = [sell_at_counter(bert)]
 
@@ -108,7 +100,7 @@ def test_two_of_four_roll_back_and_lose_nothing(future_source: Path, tmp_path: P
         bert.cli("backup", str(tmp_path / "bert.backup"))
         bert.cli("backup", "--check", str(tmp_path / "bert.backup"))
 
-        switch_version([bert], future_source)
+        switch_version([bert], next_source)
         assert "Fresh daily" in bert.cli("config", "get", "motto")
         assert all(get_order(bert, order) for order in orders)
         assert get_stock_quantity(bert) == INITIAL_STOCK - 3
@@ -118,8 +110,8 @@ def test_two_of_four_roll_back_and_lose_nothing(future_source: Path, tmp_path: P
 
 
 @pytest.mark.on_file
-def test_backups_of_next_version_can_be_restored(future_source: Path, tmp_path: Path) -> None:
-    shop = VersionedShop(tmp_path / "anna")
+def test_backups_of_next_version_can_be_restored(next_source: Path, tmp_path: Path) -> None:
+    shop = ShopProcess(tmp_path / "anna")
     store = tmp_path / "store"
     store.mkdir()
     recovery_key = shop.cli_json("init", "--port", "0")["recovery_key"]
@@ -128,7 +120,7 @@ def test_backups_of_next_version_can_be_restored(future_source: Path, tmp_path: 
         shop.start().rpc("coop.create", name="Test co-op", charter="fast")
         add_stock(shop)
         shop.cli("backup", str(tmp_path / "old.backup"))
-        switch_version([shop], future_source)
+        switch_version([shop], next_source)
         shop.write_settings(motto='"Fresh daily"')
         order = sell_at_counter(shop)
         shop.cli("backup", str(tmp_path / "new.backup"))

@@ -32,9 +32,9 @@ class BareShop(ShopProcess):
         super().__init__(home)
         self.command_prefix = ["env", "PYTHONSAFEPATH=1", f"PYTHONPATH={home.parent}"]
 
-    def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
+    def try_cli(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [*self.command_prefix, sys.executable, "-m", "coopnode", "--home", str(self.home), *args]
-        return subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+        return subprocess.run(command, capture_output=True, text=True, check=False, input=stdin)
 
 
 @pytest.fixture

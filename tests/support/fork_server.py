@@ -6,6 +6,7 @@ other respect. `make demo` and tests/node/cli cover starting from a new interpre
 
 from __future__ import annotations
 
+import io
 import multiprocessing.connection
 import os
 import runpy
@@ -16,6 +17,7 @@ import tempfile
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from multiprocessing import forkserver
 from pathlib import Path
 from unittest.mock import patch
@@ -68,9 +70,11 @@ class ForkedCommand:
 
 
 def run_forked(
-    args: Sequence[str], *, timeout_s: float, setup: Callable[[], None] | None = None
+    args: Sequence[str], *, timeout_s: float, setup: Callable[[], None] | None = None, stdin: str = ""
 ) -> subprocess.CompletedProcess[str]:
     """Run `coopnode ARGS` to the end and return its output. Raises subprocess.TimeoutExpired after killing it."""
+    if stdin:
+        setup = partial(_provide_input, stdin, setup)
     with tempfile.TemporaryDirectory() as directory:
         stdout = Path(directory, "stdout")
         stderr = Path(directory, "stderr")
@@ -102,6 +106,13 @@ def use_source(directory: Path | None) -> Iterator[None]:
 def list_changed_variables() -> set[str]:
     """Return the environment variables that tests have set. The server may have imported the package without them."""
     return {name for name, _ in os.environ.items() - _INITIAL_ENVIRONMENT.items()}
+
+
+def _provide_input(text: str, setup: Callable[[], None] | None) -> None:
+    os.setsid()  # Without a terminal, hidden prompts read standard input too.
+    sys.stdin = io.StringIO(text)
+    if setup is not None:
+        setup()
 
 
 def _run(
