@@ -29,6 +29,14 @@ OFFLINE_FLAGS = (
     "--disable-sync",
 )
 """Flags that disable updates and other background traffic."""
+SHORT_VISIT_FLAGS = (
+    "--js-flags=--no-maglev --no-turbofan --single-threaded-gc",
+    "--enable-features=RenderDocument:level/crashed-frame",
+)
+"""Flags that save CPU time when each page is open only briefly: do not optimize scripts, and reuse the tab's frame.
+
+The second could be written with --disable-features, but that would replace a list that Playwright depends on.
+"""
 INSECURE_HOST = "shop.test"
 """A host name that resolves to this machine but, unlike localhost, is not a secure context."""
 
@@ -40,7 +48,7 @@ async def browser() -> AsyncIterator[Browser]:
     if CHROMIUM is None:
         pytest.skip("these tests need a browser: install Chromium (Debian: apt install chromium-headless-shell)")
     async with async_playwright() as playwright:
-        arguments = [*OFFLINE_FLAGS, f"--host-resolver-rules=MAP {INSECURE_HOST} 127.0.0.1"]
+        arguments = [*OFFLINE_FLAGS, *SHORT_VISIT_FLAGS, f"--host-resolver-rules=MAP {INSECURE_HOST} 127.0.0.1"]
         chromium = await playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
         yield chromium
         await chromium.close()

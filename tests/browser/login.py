@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from playwright.async_api import Page, expect
+from http import HTTPStatus
 
-from coopnode.shop.users import admin_sessions
+from playwright.async_api import Page
+
+from tests.support.admin_session import new_login_token
 from tests.support.web_harness import RunningNode
 
 AUTHENTICATOR = {
@@ -22,14 +24,9 @@ async def follow_login_link(page: Page, url: str) -> None:
     await page.wait_for_url("**/admin")
 
 
-async def log_in_seller(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
-    await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in on this browser").click()
-
-
-async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
-    await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in on this browser").click()
-    await expect(page.get_by_role("heading", name="Dashboard")).to_be_visible()
+async def log_in(page: Page, shop: RunningNode, path: str = "/admin") -> None:
+    """Submit the form of a login link without displaying it, and open a page as the owner."""
+    form: dict[str, str | float | bool] = {"token": await new_login_token(shop)}
+    response = await page.request.post(f"{shop.url}/login", form=form, headers={"Origin": shop.url}, max_redirects=0)
+    assert response.status == HTTPStatus.SEE_OTHER
+    await page.goto(shop.url + path)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from importlib import resources
 from pathlib import Path
@@ -13,28 +14,38 @@ PHONE: ViewportSize = {"width": 390, "height": 844}
 DESKTOP: ViewportSize = {"width": 1280, "height": 900}
 SCREENSHOT_DIR = Path(__file__).resolve().parents[2] / "build" / "pages"
 
-_APPEARANCE_RULES = ["color-contrast", "link-in-text-block", "scrollable-region-focusable"]
-"""The axe-core rules whose result depends on colors or on the width of the screen."""
+PageCheck = Callable[[Page, str], Awaitable[None]]
+"""`check_page`, or `check_layout` where another test checks the same page in full."""
+
+_COLOR_RULES = ["color-contrast", "link-in-text-block"]
+"""The axe-core rules whose result depends on colors."""
+_WIDTH_RULES = ["scrollable-region-focusable"]
+"""The axe-core rules whose result depends on the width of the screen."""
 # Measuring contrast takes most of axe-core's time, so it measures only the first of the texts that look the same.
-_RUN_AXE_JS = """async (rules) => {
+_RUN_AXE_JS = """async (options) => {
+    const backgrounds = new Map([[null, '']]);
     const describeBackground = (element) => {
-        if (!element) return '';
-        const {backgroundColor, backgroundImage, opacity} = getComputedStyle(element);
-        const layer = `${backgroundColor} ${backgroundImage} ${opacity};`;
-        return (layer === 'rgba(0, 0, 0, 0) none 1;' ? '' : layer) + describeBackground(element.parentElement);
+        if (!backgrounds.has(element)) {
+            const {backgroundColor, backgroundImage, opacity} = getComputedStyle(element);
+            const layer = `${backgroundColor} ${backgroundImage} ${opacity};`;
+            const below = describeBackground(element.parentElement);
+            backgrounds.set(element, layer === 'rgba(0, 0, 0, 0) none 1;' ? below : layer + below);
+        }
+        return backgrounds.get(element);
     };
     const measurable = (window.hasMeasurableText ??= axe.utils.getRule('color-contrast').matches);
     const looks = new Set();
     const matches = (element, ...context) => {
+        if (!element.checkVisibility()) return false;
         const {color, fontSize, fontWeight} = getComputedStyle(element);
         const isShort = element.textContent.trim().length < 2;  // axe-core gives no verdict on one character
         const look = [color, fontSize, fontWeight, isShort, describeBackground(element)].join();
-        if (looks.has(look) || !element.checkVisibility() || !measurable(element, ...context)) return false;
+        if (looks.has(look) || !measurable(element, ...context)) return false;
         if (axe.commons.dom.isVisibleOnScreen(element)) looks.add(look);
         return true;
     };
     axe.configure({rules: [{id: 'color-contrast', matches}]});
-    const results = await axe.run({resultTypes: ['violations'], ...(rules && {runOnly: rules})});
+    const results = await axe.run({resultTypes: ['violations'], ...options});
     if (!results.passes.length) throw new Error('axe-core checked nothing');
     return results.violations.filter((violation) => violation.impact !== 'minor').flatMap((violation) =>
         violation.nodes.slice(0, 3).map((node) => `${violation.id}: ${node.target} ${node.failureSummary}`));
@@ -47,18 +58,30 @@ async def check_page(page: Page, name: str) -> None:
     Requires JavaScript. The viewport is restored afterwards.
     """
     viewport = page.viewport_size or DESKTOP
-    await page.evaluate(f"{_read_axe()}; 0")
+    await _load_axe(page)
     await page.set_viewport_size(PHONE)
     await check_layout(page, f"{name}-phone")
-    violations = await page.evaluate(_RUN_AXE_JS, None)
-    assert not violations, f"{name}: {violations}"
+    await _run_axe(page, name, {})
     await page.set_viewport_size(DESKTOP)
     await check_layout(page, f"{name}-desktop")
     await page.emulate_media(color_scheme="dark")
     await check_layout(page, f"{name}-dark")
-    violations = await page.evaluate(_RUN_AXE_JS, _APPEARANCE_RULES)
-    assert not violations, f"{name} in dark mode: {violations}"
+    await _run_axe(page, f"{name} in dark mode", {"runOnly": _COLOR_RULES + _WIDTH_RULES})
+    await page.set_viewport_size(viewport)
     await page.emulate_media(color_scheme="light")
+
+
+async def check_translation(page: Page, name: str) -> None:
+    """Like `check_page`, but without the colors, for a page that is also checked in English."""
+    viewport = page.viewport_size or DESKTOP
+    await _load_axe(page)
+    await page.set_viewport_size(PHONE)
+    await check_layout(page, f"{name}-phone")
+    await _run_axe(page, name, {"rules": {rule: {"enabled": False} for rule in _COLOR_RULES}})
+    await page.set_viewport_size(DESKTOP)
+    await check_layout(page, f"{name}-desktop")
+    # A page may have nothing that scrolls, but it has a language, which shows that axe-core ran.
+    await _run_axe(page, f"{name} on a desktop", {"runOnly": [*_WIDTH_RULES, "html-has-lang"]})
     await page.set_viewport_size(viewport)
 
 
@@ -72,6 +95,19 @@ async def check_layout(page: Page, name: str) -> None:
 async def expand_details(page: Page) -> None:
     """Open all collapsed sections, so that their content is checked too."""
     await page.evaluate("document.querySelectorAll('details').forEach((details) => (details.open = true))")
+
+
+async def _load_axe(page: Page) -> None:
+    await page.wait_for_load_state()
+    # Unlike with `page.evaluate`, Chromium keeps the compiled script for the next page.
+    session = await page.context.new_cdp_session(page)
+    await session.send("Runtime.evaluate", {"expression": f"{_read_axe()}; 0"})
+    await session.detach()
+
+
+async def _run_axe(page: Page, name: str, options: Mapping[str, object]) -> None:
+    violations = await page.evaluate(_RUN_AXE_JS, options)
+    assert not violations, f"{name}: {violations}"
 
 
 @cache

@@ -108,8 +108,23 @@ async def fill_cart(page: Page, shop: RunningNode) -> None:
     await expect(page.get_by_text("from 3 shops")).to_be_visible()
 
 
+async def open_filled_cart(page: Page, network: ShopNetwork) -> None:
+    """Open the mill's cart with the items of `fill_cart`, without visiting the pages that add them."""
+    url = network.nodes[0].url
+    mill, hardware, corner = (shop.context.member_id.hex() for shop in network.coop.shops)
+    for item in (f"{corner}:6:tin", f"{mill}:2:w1", f"{hardware}:2:b40"):
+        await add_to_cart(page, url, item)
+    await page.goto(f"{url}/cart")
+
+
+async def add_to_cart(page: Page, url: str, item: str) -> None:
+    """Add an item, given as `seller:quantity:sku`, without displaying a page."""
+    await page.request.post(f"{url}/cart", form={"add": item}, headers={"Origin": url}, max_redirects=0)
+
+
 async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> None:
     """Refresh the order page until *text* appears *times* times."""
     async with asyncio.timeout(30):
         while await page.locator(".order").get_by_text(text).count() != times:
+            await asyncio.sleep(0.5)  # Refreshing takes CPU time from the nodes.
             await page.get_by_role("link", name="Refresh").click()

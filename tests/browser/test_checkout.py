@@ -17,7 +17,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page, expand_details
-from tests.browser.shop_network import ShopNetwork, fill_cart, refresh_until_shown
+from tests.browser.shop_network import ShopNetwork, fill_cart, open_filled_cart, refresh_until_shown
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
@@ -112,7 +112,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await shipping_network.stop(2)  # the corner shop
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    await fill_cart(page, shipping_network.nodes[0])
+    await open_filled_cart(page, shipping_network)
     await page.get_by_label("Town or postal code").fill("47.01, 8.3")
     await page.get_by_role("button", name="Update cart").last.click()
     await page.get_by_label("separate deliveries").check()

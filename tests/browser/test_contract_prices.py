@@ -17,8 +17,7 @@ __all__ = ["shop"]
 
 async def test_price_list_to_cart(page: Page, shop: RunningNode, tmp_path: Path) -> None:
     company = await sign_in_company(shop)
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/price-lists")
+    await log_in(page, shop, "/admin/price-lists")
     await page.get_by_label("Name", exact=True).fill("Canteens")
     prices: list[tuple[str | float, ...]] = [
         ("SKU", "Net price", "Min quantity", "Valid until", "Customer part number"),

@@ -13,7 +13,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.group_buy_steps import reload_until, set_share
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.shop_network import ShopNetwork
 from tests.support.rpc import rpc
@@ -47,8 +47,7 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
 async def test_five_members_buy_ten_products_with_a_short_delivery(browser: Browser, network: ShopNetwork) -> None:
     supplier, organizer, *participants = pages = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS]
     for page, node in zip(pages, network.nodes, strict=True):
-        await log_in_seller(page, node)
-        await page.goto(f"{node.url}/admin/{'orders' if page is supplier else 'group-buys'}")
+        await log_in(page, node, f"/admin/{'orders' if page is supplier else 'group-buys'}")
 
     await organizer.get_by_label("Seller").select_option(label="Wholesale")
     await organizer.get_by_role("button", name="Continue").click()

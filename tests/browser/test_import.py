@@ -22,8 +22,7 @@ async def test_corrections_are_kept_and_reused(page: Page, shop: RunningNode, tm
         await page.get_by_label("Product file").set_input_files(file)
         await page.get_by_role("button", name="Import", exact=True).click()
 
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/stock/import")
+    await log_in(page, shop, "/admin/stock/import")
     await upload("0,45")
     await page.get_by_role("combobox", name="VK 1", exact=True).select_option("price")
     await page.get_by_label("Currency", exact=True).select_option("CHF")
@@ -46,8 +45,7 @@ async def test_corrections_are_kept_and_reused(page: Page, shop: RunningNode, tm
 async def test_groups_are_corrected_whole(page: Page, shop: RunningNode, tmp_path: Path) -> None:
     file = tmp_path / "list.csv"
     file.write_text("Item code,Name,Price\nH,Tools,\nA,Saw,5K\nB,Axe,2 mil\n")
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/stock/import")
+    await log_in(page, shop, "/admin/stock/import")
     await page.get_by_label("Product file").set_input_files(file)
     await page.get_by_role("button", name="Import", exact=True).click()
     await page.get_by_label("5K →").fill("5000")
@@ -66,8 +64,7 @@ async def test_hidden_row_is_included_and_told_apart(page: Page, shop: RunningNo
     ]
     file = write_ods(tmp_path / "list.ods", rows)
     edit_ods(file, "<table:table-row>", '<table:table-row table:visibility="collapse">')
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/stock/import")
+    await log_in(page, shop, "/admin/stock/import")
     await page.get_by_label("Product file").set_input_files(file)
     await page.get_by_role("button", name="Import", exact=True).click()
     await expect(page.get_by_text("Hidden rows left out: 1")).to_be_visible()
@@ -84,8 +81,7 @@ async def test_unchecked_rows_are_announced_and_can_stop_the_import(
 ) -> None:
     file = tmp_path / "list.csv"
     file.write_text("Name,Price\n" + "".join(f"Tea {number},2\n" for number in range(1_040)) + "Jam,0\n")
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/stock/import")
+    await log_in(page, shop, "/admin/stock/import")
     await page.route(lambda url: "import?grid_page" in url, lambda route: route.fulfill(body=""))  # the full check
     await page.get_by_label("Product file").set_input_files(file)
     await page.get_by_role("button", name="Import", exact=True).click()

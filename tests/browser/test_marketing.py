@@ -9,7 +9,7 @@ from playwright.async_api import Page, expect
 
 from coopnode.common.qr import read_qr_code
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.order_environment import create_environment
@@ -28,8 +28,7 @@ async def test_member_starts_a_campaign_and_proposes_an_advertisement(page: Page
     image = tmp_path / "image.png"
     image.write_bytes(make_image())
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/admin/discounts/codes")
+        await log_in(page, shop, "/admin/discounts/codes")
         await page.get_by_role("link", name="joint campaign").click()
         await fill_promotion(page, "Winter baking weeks", image)
         await page.get_by_label("Description").fill("Everything for your oven, from the valley's shops.")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
 
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
@@ -29,7 +29,7 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
+        await log_in(page, shop)
         await page.get_by_role("link", name="Accept order").click()
         await page.get_by_label("Salt").fill("1")
         await check_layout(page, "selling-new-phone")
@@ -54,7 +54,7 @@ async def test_seller_adds_a_product_with_variants_on_a_phone(browser: Browser, 
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
+        await log_in(page, shop)
         await expect(page.get_by_role("link", name="All products")).to_be_hidden()
         await page.get_by_role("button", name="Menu").click()
         await page.get_by_role("link", name="All products").click()
@@ -84,12 +84,11 @@ async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnviron
     order = market.buy()
     market.send_event("anna", market.buy(("flour", 2)), "accept")
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
+        await log_in(page, shop)
         for name, path in (
             ("list", ""),
             ("order", f"/{order}"),
             ("picking", "/pick-list"),
-            ("replies", "/replies"),
             ("deliveries", "/delivery-list"),
             ("step", "/bulk/move"),
         ):

@@ -14,7 +14,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CreateOrder, GetOrder
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import PHONE, check_page
 from tests.shop.orders.amending import stock_shop
 from tests.support.order_environment import ADDRESS, FLOUR, create_environment
@@ -35,8 +35,7 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         "anna", checkout.check_out, access_token=TOKEN, drafts=[draft], customer=customer, destination={}
     )
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await log_in(page, shop, "/admin/orders/2027-00001")
         await page.get_by_role("button", name="Create invoice").click()
         await page.get_by_role("link", name="Enter final weights").click()
         await page.get_by_label("Baking pan PAN").fill("0")
@@ -88,8 +87,7 @@ async def test_weighed_pickup_is_handed_over_and_paid(page: Page, tmp_path: Path
     market.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": "pickup"})
     async with serve_member(market.net) as shop:
         await page.set_viewport_size(PHONE)
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/admin/stock?q=cheese")
+        await log_in(page, shop, "/admin/stock?q=cheese")
         await page.locator("input[type=checkbox][name=sku]").check()
         await page.get_by_role("button", name="Bill by final weight").click()
         await check_page(page, "bulk-final-weight")
@@ -169,8 +167,7 @@ async def test_addition_by_phone_for_another_sites_guest_becomes_its_own_order(p
     changes = {"quantities": [["MILK", 11], ["PAN", 1]]}
     market.net.run_operation("anna", rpc(AmendOrder), order="2027-00001", changes=changes)
     async with serve_member(market.net) as shop:
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await log_in(page, shop, "/admin/orders/2027-00001")
         await check_page(page, "amendment-other-site")
         await page.get_by_role("button", name="Withdraw and order separately").click()
         await page.get_by_role("button", name="Create order").click()

@@ -8,7 +8,7 @@ from playwright.async_api import Page, expect
 
 from coopnode.node.state import own_records
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.order_environment import create_environment
@@ -20,9 +20,8 @@ async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
     market.buy()
     async with serve_member(market.net) as shop:
         appoint_treasurer(market.net, "anna")
-        await log_in_seller(page, shop)
         await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
-        await page.goto(f"{shop.url}/admin/treasury")
+        await log_in(page, shop, "/admin/treasury")
         await page.get_by_role("link", name="Supplier rebates").click()
         await page.get_by_label("Purchases by member").fill("anna;1000\nbert;6000")
         await page.get_by_label("Total purchases").fill("7000")
@@ -52,9 +51,8 @@ async def test_treasurer_confirms_the_group_buys_that_are_left_out(page: Page, t
     context.write(own_records.publish_records, context, rows)
     async with serve_member(market.net) as shop:
         appoint_treasurer(market.net, "anna")
-        await log_in_seller(page, shop)
         await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
-        await page.goto(f"{shop.url}/admin/ownership/rebates")
+        await log_in(page, shop, "/admin/ownership/rebates")
         await expect(page.get_by_role("row", name="Flower Works")).to_contain_text("report less than you bought")
         await page.get_by_label("group buys of the year").fill("2027")
         await page.get_by_label("Total purchases").fill("24")

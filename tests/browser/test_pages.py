@@ -100,7 +100,7 @@ async def test_stock_change_is_visible_on_other_nodes(
     await page.goto(f"{peer_node.url}/listing/{me}/lamp")
     async with asyncio.timeout(60):
         while not await page.get_by_text("3 in stock").count():
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(0.5)
             await page.reload()
     await expect(page.get_by_text("3 in stock")).to_be_visible()
     await context.close()
@@ -249,6 +249,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
 async def test_every_page_is_small_accessible_and_self_contained(
     page: Page, shop: RunningNode, peer_node: RunningNode, tmp_path: Path, is_admin: bool
 ) -> None:
+    await page.set_viewport_size(PHONE)  # where each check starts
     await log_in(page, shop)
     await add_feed(shop, tmp_path / "stock.csv")
     failures = {}
@@ -297,12 +298,12 @@ async def test_buyer_location_is_sent_only_with_the_search(browser: Browser, sho
     await context.close()
 
 
-@pytest.mark.parametrize("language", LANGUAGES)
-async def test_visitor_switches_language(page: Page, shop: RunningNode, language: str) -> None:
+async def test_visitor_switches_language(page: Page, shop: RunningNode) -> None:
     await page.goto(f"{shop.url}/members")
-    await page.get_by_role("link", name=LANGUAGES[language]).click()
-    await expect(page.locator("html")).to_have_attribute("lang", language)
-    assert page.url == f"{shop.url}/members"
+    for language, name in reversed(LANGUAGES.items()):  # English, the default, comes last
+        await page.get_by_role("link", name=name).click()
+        await expect(page.locator("html")).to_have_attribute("lang", language)
+        assert page.url == f"{shop.url}/members"
 
 
 async def test_check_finds_one_faint_text_among_readable_ones(page: Page) -> None:

@@ -24,9 +24,9 @@ from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury import billing_statements, reports
 from coopnode.shop.treasury.rpc_schemas import SetTreasuryAccount
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
-from tests.browser.shop_network import ShopNetwork, fill_cart
+from tests.browser.shop_network import ShopNetwork, open_filled_cart
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.buyer_browser import enable_email, take_emails
 from tests.support.email_text import get_text
@@ -88,7 +88,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
 
     await page.route("https://checkout.stripe.com/**", serve_checkout)
     enable_email(hardware)
-    await fill_cart(page, mill)
+    await open_filled_cart(page, network)
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
     await page.locator("input[name=email]").fill("gil@example.org")
@@ -131,10 +131,9 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     (sale,) = (await hardware.node.execute(ListOrders(status="unpaid"))).orders
     assert sale.total is not None
     printed_reference = await transfer.get_by_text(re.compile(r"^RF\d\d ")).inner_text()
-    await log_in_seller(page, hardware)
     terms = SetCustomerTerms(mill.node.context.member_id.hex(), status="approved", currency="EUR")
     await hardware.node.execute(terms)
-    await page.goto(f"{hardware.url}/admin/bank")
+    await log_in(page, hardware, "/admin/bank")
     entries = camt_entry(sale.total.minor - 2, printed_reference), camt_entry(sale.total.minor, "Screws")
     await upload_statement(page, "statement.xml", camt(entries[1]))
     await expect(page.get_by_text("same amount")).to_be_visible()
@@ -168,8 +167,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await page.goto(pay_url)
     await expect(page.get_by_text("There is nothing to pay at the moment.")).to_be_visible()
 
-    await log_in_seller(page, corner)
-    await page.goto(f"{corner.url}/admin/orders?status=paid")
+    await log_in(page, corner, "/admin/orders?status=paid")
     await page.get_by_role("rowheader").get_by_role("link").click()
     await expect(page.get_by_text("cs_live_0")).to_be_visible()
     await check_page(page, "payment-order")
@@ -184,8 +182,7 @@ async def test_treasurer_collects_a_statement_by_direct_debit(
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {mill.node.context.member_id: [(0, 2**50)]})
     owed = {(shop.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250) for shop in network.nodes}
     monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), ()))
-    await log_in_seller(page, mill)
-    await page.goto(f"{mill.url}/admin/treasury/statement")
+    await log_in(page, mill, "/admin/treasury/statement")
     await page.get_by_role("link", name="Direct debit").click()
     for label, value in (("SEPA creditor ID", "DE98ZZZ09999999999"), ("Creditor name", "Co-op"), ("IBAN", IBAN)):
         await page.get_by_label(label).fill(value)
@@ -202,8 +199,7 @@ async def test_treasurer_collects_a_statement_by_direct_debit(
         await wait_until(lambda: context.database.read(count_messages) == count, 60)
 
     await wait_for_mandate_message(hardware, 1)
-    await log_in_seller(page, hardware)
-    await page.goto(f"{hardware.url}/admin/treasury/direct-debit")
+    await log_in(page, hardware, "/admin/treasury/direct-debit")
     await page.get_by_label("Account holder").fill("Bolts and More")
     await page.get_by_label("IBAN").fill("NL91 ABNA 0417 1643 00")
     await page.get_by_role("button", name="Give mandate").click()
@@ -228,8 +224,7 @@ async def test_treasurer_invoices_a_fee(page: Page, network: ShopNetwork, monkey
     owed = {(hardware.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250)}
     monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), ()))
     await mill.perform(rpc(SetTreasuryAccount), account={"name": "Co-op", "iban": IBAN, "bic": ""})
-    await log_in_seller(page, mill)
-    await page.goto(f"{mill.url}/admin/treasury/statement")
+    await log_in(page, mill, "/admin/treasury/statement")
     await page.get_by_role("main").get_by_role("link", name="Invoices", exact=True).click()
     party = {"Legal business name": "Valley", "Street address": "Elm 3", "Postal code": "1010", "City": "Wien"}
     for action, more in (("coop", {"VAT ID": "ATU13585627"}), ("issue", {"Tax rate": "20"})):

@@ -43,8 +43,7 @@ async def reload_and_check(page: Page, name: str) -> None:
 
 
 async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
-    await log_in(page, shop)
-    await page.goto(f"{shop.url}/admin/propose?kind=spend")
+    await log_in(page, shop, "/admin/propose?kind=spend")
     await page.get_by_label("Currency").select_option("EUR")
     for label, text in (("Title", "A van"), ("Amount", "900"), ("Recipient or purpose", "Van")):
         await page.get_by_label(label).fill(text)
@@ -64,7 +63,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
 
     await page.get_by_role("link", name="Move an amendment").click()
     await page.wait_for_url("**/amend")
-    await reload_and_check(page, "amendment-form")
+    await check_page(page, "procedure-amendment-form")
     await page.get_by_label("Amount").fill("700")
     await submit(page, "Submit amendment")
     await wait_until(lambda: get_state(peer_node).polls[poll_id].revisions.version == 1)
@@ -93,13 +92,12 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
 async def test_member_nominates_votes_against_and_gives_proxy(
     page: Page, shop: RunningNode, peer_node: RunningNode
 ) -> None:
-    await log_in(page, shop)
     effect = {"kind": "elect", "office": "board", "candidates": [shop.node.context.member_id.hex()], "term_ms": 10**9}
     later = await peer_node.perform(rpc(CreateProposal), title="Next board", effect=effect, opens="1d")
     now = await peer_node.perform(rpc(CreateProposal), title="Board", effect=effect, closes="1h")
     await wait_until(lambda: len(get_state(shop).polls) == 2)
-    await page.goto(f"{shop.url}/votes/{later['id']}")
-    await reload_and_check(page, "candidates")
+    await log_in(page, shop, f"/votes/{later['id']}")
+    await check_page(page, "procedure-candidates")
     await page.get_by_label("Another candidate").select_option(label="Bert's Household")
     await submit(page, "Nominate")
     await submit(page, "Accept nomination")
@@ -118,7 +116,7 @@ async def test_member_nominates_votes_against_and_gives_proxy(
     await page.goto(f"{shop.url}/votes")
     await page.locator("main").get_by_role("link", name="Your proxy and offices").click()
     await page.wait_for_url("**/admin/proxy")
-    await reload_and_check(page, "proxy")
+    await check_page(page, "procedure-proxy")
     await page.get_by_label("Member", exact=True).select_option(label="Bert's Household")
     await submit(page, "Give proxy")
     await wait_until(lambda: bool(get_state(shop).proxies))

@@ -13,7 +13,7 @@ from coopnode.common.features import get_modules
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
@@ -95,9 +95,8 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
         await expect(page.get_by_text("Awaiting quote")).to_have_count(2)
         comparison = page.url
 
-        await log_in_seller(page, shop)
         (order,) = (await shop.node.execute(ListOrders(side="seller"))).orders
-        await page.goto(f"{shop.url}/admin/orders/{order.id}?side=seller")
+        await log_in(page, shop, f"/admin/orders/{order.id}?side=seller")
         await check_page(page, "rfq-order")
         await page.get_by_role("link", name="Send quote").click()
         for name, value in {"0.item": "w25", "0.price": "21.50", "1.price": "80", "1.tax": "19"}.items():

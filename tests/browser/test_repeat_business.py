@@ -9,9 +9,9 @@ from playwright.async_api import Page, expect
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays
-from coopnode.shop.users import admin_sessions
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
-from tests.browser.shop_network import ShopNetwork, fill_cart, refresh_until_shown
+from tests.browser.shop_network import ShopNetwork, add_to_cart, open_filled_cart, refresh_until_shown
 from tests.shop.buyers.account_shop import GIL, coop, shop
 from tests.shop.cart.guest_shop import MILL
 from tests.support.buyer_browser import find_path, take_emails
@@ -20,16 +20,6 @@ from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 
 __all__ = ["coop", "shop"]
-
-
-async def add_to_cart(page: Page, url: str, item: str) -> None:
-    await page.request.post(f"{url}/cart", form={"add": item}, headers={"Origin": url})
-
-
-async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
-    await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in on this browser").click()
 
 
 async def test_carrier_follows_the_stops_until_the_delivery_is_canceled(
@@ -41,7 +31,7 @@ async def test_carrier_follows_the_stops_until_the_delivery_is_canceled(
         order = next(row for row in (await seller.perform(rpc(ListOrders)))["orders"] if "Cargo" not in row["title"])
         await seller.perform(rpc(SubmitOrderAction), order=order["id"], action=action, data=fields)
 
-    await fill_cart(page, mill)
+    await open_filled_cart(page, shipping_network)
     await page.get_by_label("Town or postal code").fill("47.01, 8.3")
     await page.get_by_role("button", name="Update cart").last.click()
     await page.get_by_label("separate deliveries").check()
@@ -60,8 +50,7 @@ async def test_carrier_follows_the_stops_until_the_delivery_is_canceled(
     order_url = page.url
     await act(corner, "cancel")
     await refresh_until_shown(page, re.compile("^canceled$"), 1)
-    await log_in(page, mill)
-    await page.goto(f"{mill.url}/admin/pickup-routes")
+    await log_in(page, mill, "/admin/pickup-routes")
     await page.get_by_role("link", name="Open deliveries").click()
     await expect(page.get_by_text("being prepared")).to_have_count(2)
     await expect(page.get_by_text("2 × Wheat flour")).to_be_visible()
@@ -79,8 +68,7 @@ async def test_weekly_pickup_from_settings_to_standing_order(page: Page, shop: R
     sellers = await member_ids(shop)
     assert page.context.browser is not None
     admin = await (await page.context.browser.new_context()).new_page()
-    await log_in(admin, shop)
-    await admin.goto(f"{url}/admin/delivery-days")
+    await log_in(admin, shop, "/admin/delivery-days")
     await admin.get_by_label("Delivery method").select_option("pick-up")
     await admin.get_by_label("Sat").check()
     await admin.get_by_label("Time zone").select_option("Europe/Berlin")

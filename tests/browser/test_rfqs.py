@@ -9,7 +9,7 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqs
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.protocol.goal_rooms import rfq_response
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
@@ -26,8 +26,7 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     async with running_node(coop.shops[0]) as shop:
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/rfqs")
+        await log_in(page, shop, "/rfqs")
         await page.get_by_label("What are you looking for?").fill("less energy")
         await page.get_by_label("Purpose").fill("Halve the bill of our ovens")
         await page.get_by_role("button", name="Post request").click()
@@ -55,8 +54,7 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
         mill.run_operation(rpc(AddRfq), item=f"something {kind}", kind=kind)
     coop.sync()
     async with running_node(coop.shops[0]) as shop:
-        await log_in_seller(page, shop)
-        await page.goto(f"{shop.url}/admin/rfqs")
+        await log_in(page, shop, "/admin/rfqs")
         await check_page(page, "admin-rfqs")
         await page.goto(f"{shop.url}/rfqs")
         await expand_details(page)

@@ -28,7 +28,7 @@ from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import MarkStatementPaid
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.browser.shop_network import ShopNetwork
 from tests.shop.treasury.treasury_coop import write_accounts
@@ -84,16 +84,14 @@ async def wait_for_sale(shop: RunningNode, status: str) -> str:
 
 
 async def grant_license(page: Page, mill: RunningNode, hardware: RunningNode) -> None:
-    await log_in_seller(page, hardware)
-    await page.goto(f"{hardware.url}/admin/payments")
+    await log_in(page, hardware, "/admin/payments")
     await page.get_by_role("main").get_by_role("link", name="Joint payments").click()
     await page.get_by_label("Member", exact=True).fill("The Mill")
     await page.get_by_label("Most that they may owe you").fill("500")
     await page.get_by_role("button", name="Grant license").click()
     await expect(page.get_by_text("The collecting shop has not accepted it.")).to_be_visible()
     await wait_for(mill, schemas.ListJointPayments(), lambda result: len(result.accounts) == 2)
-    await log_in_seller(page, mill)
-    await page.goto(f"{mill.url}/admin/payments/joint")
+    await log_in(page, mill, "/admin/payments/joint")
     await page.get_by_role("button", name="Start collecting").click()
     await expect(page.get_by_role("button", name="Stop collecting")).to_have_count(2)
     await page.context.clear_cookies()
@@ -145,8 +143,7 @@ async def test_one_payment_for_three_shops(page: Page, network: ShopNetwork, mon
     enable_email(mill)
     reference = await buy(page, mill)
     pay_url = page.url.partition("?")[0]
-    await log_in_seller(page, mill)
-    await page.goto(f"{mill.url}/admin/bank")
+    await log_in(page, mill, "/admin/bank")
     file = camt(camt_entry(7_497, reference, day=str(to_date(network.coop.clock.now_ms(), UTC))))
     await page.get_by_label("Statement file").set_input_files({"name": "a.xml", "mimeType": "text/xml", "buffer": file})
     await page.get_by_role("button", name="Import").click()

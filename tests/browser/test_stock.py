@@ -5,7 +5,7 @@ from __future__ import annotations
 from playwright.async_api import Page, expect
 
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.shop.buyers.account_shop import coop, shop
 from tests.support.web_harness import RunningNode
@@ -16,7 +16,7 @@ EGGS = {"title": "Free-range eggs", "price_minor": 300, "currency": "EUR", "gtin
 
 async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> None:
     await shop.node.execute(AddListing("E6", EGGS, 30_000))
-    await log_in_seller(page, shop)
+    await log_in(page, shop)
     await page.set_viewport_size({"width": 390, "height": 800})
     product = page.get_by_role("combobox", name="Product").first
     quantity = page.get_by_label("Free-range eggs", exact=True)

@@ -6,7 +6,7 @@ from playwright.async_api import Page, expect
 
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from tests.browser.login import log_in_seller
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.modules.companies.company_shop import ADA, PATH, coop, open_checkout, set_up_company, shop
 from tests.support.order_environment import INVOICE_SETTINGS
@@ -26,8 +26,7 @@ async def test_application_terms_and_monthly_invoice(page: Page, shop: RunningNo
     await page.get_by_role("button", name="Send application").click()
     await expect(page.get_by_text("Awaiting decision")).to_be_visible()
 
-    await log_in_seller(page, shop)
-    await page.goto(f"{shop.url}/admin/customers")
+    await log_in(page, shop, "/admin/customers")
     await page.get_by_role("link", name="Harbor Canteen GmbH").click()
     await check_page(page, "customer-application")
     await page.get_by_label("Credit limit").fill("500")
