@@ -6,12 +6,10 @@ Fully deterministic: all keys are derived by hashing a name and a counter.
 from __future__ import annotations
 
 import shutil
-import tempfile
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import closing
 from dataclasses import dataclass, field
-from functools import partial
+from functools import partial, wraps
 from itertools import combinations
 from pathlib import Path
 from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
@@ -54,6 +52,7 @@ from coopnode.protocol.p2p.messages import (
     TrieResponse,
 )
 from tests.support.randomness import seeded_random_bytes
+from tests.support.snapshots import CoopTemplates as CoopTemplates
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -219,7 +218,7 @@ class InMemoryCoop:
     """A co-op whose online members receive each other's items immediately."""
 
     templates: ClassVar[CoopTemplates | None] = None
-    """Set by tests/conftest.py for the tests that patch nothing."""
+    """Set by the fixture `copy_coops` while nothing is patched."""
 
     path: Path
     clock: FakeClock = field(default_factory=FakeClock)
@@ -324,27 +323,36 @@ class InMemoryCoop:
 
         self.run_operation(name, publish)
 
-    def create_coop(self, *names: str) -> None:
+    def create_coop(self, *names: str, policy: Mapping[str, PolicyValue] | None = None) -> None:
         """Create a co-op. The first member founds it and the others join one by one.
 
-        While `templates` is set, each co-op is founded only once, and the nodes restart from a copy of it.
+        `policy` overrides parameters of the charter. While `templates` is set, the nodes are copies of restarted ones.
         """
+        policy = policy or {}
         if self.templates is None or self._runs or self.offline:
-            self._found_coop(names)
+            self._found_coop(names, policy)
             return
-        template = self.templates.get_or_found(names, self.clock.now_us)
-        shutil.copytree(template.path, self.path, dirs_exist_ok=True)
-        self.recovery_seeds.update(template.recovery_seeds)
-        self.sent.extend(template.sent)
-        self._runs = template._runs
-        for name in names:
-            self.start(name)
-        for first, second in combinations(names, 2):
-            self.connect(first, second)
 
-    def _found_coop(self, names: Sequence[str]) -> None:
+        def build(path: Path) -> InMemoryCoop:
+            coop = InMemoryCoop(path, self.clock)
+            coop._found_coop(names, policy)
+            coop.close()
+            for name in names:
+                coop.start(name)
+            for first, second in combinations(names, 2):
+                coop.connect(first, second)
+            return coop
+
+        key = InMemoryCoop, names, self.clock.now_us, *policy.items()
+        copy = self.templates.copy(key, build, self.path, clock=self.clock)
+        self.members.update(copy.members)
+        self.recovery_seeds.update(copy.recovery_seeds)
+        self.sent.extend(copy.sent)
+        self._runs = copy._runs
+
+    def _found_coop(self, names: Sequence[str], policy: Mapping[str, PolicyValue]) -> None:
         self.create_member(names[0])
-        self.run_operation(names[0], _create_coop)
+        self.run_operation(names[0], lambda tx, context: context.create_coop(tx, "North", _build_charter(policy)))
         for name in names[1:]:
             self.create_member(name)
             self.join(name, self.create_invitation(names[0]))
@@ -524,34 +532,47 @@ class InMemoryCoop:
             self.deliver_all()
 
 
-@dataclass
-class CoopTemplates:
-    """Stopped co-ops to copy from. Founding takes a third of the time of most tests, and always has the same result."""
+def built_once(build: Callable[Concatenate[Path, P], T]) -> Callable[Concatenate[Path, P], T]:
+    """Decorate a function that sets up an `InMemoryCoop` in a directory, so that tests get copies of its result."""
 
-    path: Path
-    _coops: dict[tuple[tuple[str, ...], int], InMemoryCoop] = field(default_factory=dict)
+    @wraps(build)
+    def copy_or_build(directory: Path, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        if InMemoryCoop.templates is None:
+            return build(directory, *args, **kwargs)
+        key = build, args, *kwargs.items()
+        return InMemoryCoop.templates.copy(key, lambda path: build(path, *args, **kwargs), directory)
 
-    def get_or_found(self, names: tuple[str, ...], now_us: int) -> InMemoryCoop:
-        """Return the co-op that these members have founded at that time."""
-        if (names, now_us) not in self._coops:
-            path = Path(tempfile.mkdtemp(dir=self.path))
-            with closing(InMemoryCoop(path, FakeClock(now_us))) as coop:
-                coop._found_coop(names)
-            self._coops[names, now_us] = coop
-        return self._coops[names, now_us]
+    return copy_or_build
+
+
+def set_up_once(set_up: Callable[[InMemoryCoop], T]) -> Callable[[InMemoryCoop], T]:
+    """Like `built_once`, for a fixture that fills the empty co-op of the fixture `net`."""
+
+    @built_once
+    def build(directory: Path) -> tuple[InMemoryCoop, T]:
+        net = InMemoryCoop(directory)
+        return net, set_up(net)
+
+    @wraps(set_up)
+    def copy_or_set_up(net: InMemoryCoop) -> T:
+        if InMemoryCoop.templates is None or net != InMemoryCoop(net.path):
+            return set_up(net)
+        copy, result = build(net.path)
+        net.__dict__ = copy.__dict__  # The result refers to `copy`, and the test to `net`.
+        return result
+
+    return copy_or_set_up
 
 
 def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, PolicyValue]) -> None:
-    """Give every newly created co-op these policy parameters."""
+    """Give every newly created co-op these policy parameters. Where possible, pass them to `create_coop` instead."""
     monkeypatch.setattr(InMemoryCoop, "templates", None)  # They are shared with tests that use the default policy.
+    monkeypatch.setitem(cast(dict[str, CharterPreset], CHARTER_PRESETS), "fast", _build_charter(policy))
+
+
+def _build_charter(policy: Mapping[str, PolicyValue]) -> CharterPreset:
     fast = CHARTER_PRESETS["fast"]
-    monkeypatch.setitem(
-        cast(dict[str, CharterPreset], CHARTER_PRESETS), "fast", replace(fast, policy={**fast.policy, **policy})
-    )
-
-
-def _create_coop(tx: Transaction, context: NodeContext) -> None:
-    context.create_coop(tx, "North", CHARTER_PRESETS["fast"])
+    return replace(fast, policy={**fast.policy, **policy})
 
 
 def _holds_all(tx: Transaction, items: Iterable[GossipItem]) -> bool:

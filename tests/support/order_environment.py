@@ -11,7 +11,7 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, built_once
 from tests.support.rpc import rpc
 
 BILLING = {"address": {"name": "Gil Guest", "street": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}}
@@ -59,6 +59,7 @@ class OrderEnvironment:
         return self.net.run_operation(name, rpc(ListOrders), **filters)
 
 
+@built_once
 def create_environment(directory: Path, *, auto_accept: bool = True, others: tuple[str, ...] = ()) -> OrderEnvironment:
     """Create the co-op and stock anna's products."""
     net = InMemoryCoop(directory)

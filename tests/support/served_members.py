@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop
 from tests.support.web_harness import MemberNode, RunningNode, running_node, wait_until
 
 MEMBER_NAMES = ("anna", "bert", "carl", "dora")
@@ -15,10 +15,9 @@ ALL_YES = dict.fromkeys(MEMBER_NAMES, "yes")
 
 
 @pytest.fixture
-def four_members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
+def four_members(net: InMemoryCoop) -> InMemoryCoop:
     """A co-op whose charter chooses full publicity. See test_members_only.py for the default."""
-    set_initial_policy(monkeypatch, {"publicity": "public"})
-    net.create_coop(*MEMBER_NAMES)
+    net.create_coop(*MEMBER_NAMES, policy={"publicity": "public"})
     for name in MEMBER_NAMES:
         net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     return net

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import aiohttp
 import msgspec
@@ -40,8 +40,12 @@ from coopnode.protocol.governance import invitation
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.rpc import rpc
+from tests.support.snapshots import CoopTemplates
 
 Record = tuple[str, bytes, bytes]
+
+MAX_TEMPLATE_AGE_S = 30
+"""These nodes use the system clock, so a copy has been idle since its template was made."""
 
 
 @dataclass
@@ -101,6 +105,9 @@ def stock_record(sku: str, **fields: Any) -> Record:
 class LocalCoop:
     """A co-op whose members exchange data only when `sync` is called."""
 
+    templates: ClassVar[CoopTemplates | None] = None
+    """Set by the fixture `copy_coops` while nothing is patched."""
+
     path: Path
     clock: OffsetClock = field(default_factory=OffsetClock)
     shops: list[MemberNode] = field(default_factory=list)
@@ -122,6 +129,23 @@ class LocalCoop:
 
     def create(self, *names: str, coop: str = "North") -> list[MemberNode]:
         """Create a co-op with these members, all admitted and with published contact records."""
+        templates = LocalCoop.templates
+        LocalCoop.templates = None  # A test's further co-ops need keys of their own.
+        if templates is None or self.shops:
+            return self._found(names, coop)
+
+        def build(path: Path) -> LocalCoop:
+            template = LocalCoop(path, self.clock)
+            template._found(names, coop)
+            return template
+
+        key = LocalCoop, names, coop, self.clock.ahead_ms
+        copy = templates.copy(key, build, self.path, clock=self.clock, max_age_s=MAX_TEMPLATE_AGE_S)
+        self.shops.extend(copy.shops)
+        self.recovery_keys.update(copy.recovery_keys)
+        return self.shops
+
+    def _found(self, names: tuple[str, ...], coop: str) -> list[MemberNode]:
         first = self.add_node(names[0])
         first.run_operation(rpc(CreateCoop), name=coop, charter="fast")
         text = first.run_operation(rpc(CreateInvitation), uses=100)["invitation"]

@@ -91,7 +91,7 @@ class CollectingHistory:
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 30))])
 def test_random_history(tmp_path: Path, seed: int) -> None:
-    coop = CollectingCoop(tmp_path)
+    coop = CollectingCoop.create(tmp_path)
     with closing(coop.env.net):
         history = CollectingHistory(coop, seed)
         for _ in range(35):

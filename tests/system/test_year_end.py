@@ -60,7 +60,7 @@ MONTHS = ("2027-12", "2028-01", "2028-02")
 
 @pytest.fixture
 def year(tmp_path: Path) -> Iterator[TradingYear]:
-    yield (trading := TradingYear(tmp_path))
+    yield (trading := TradingYear.create(tmp_path))
     trading.env.net.close()
 
 

@@ -7,7 +7,7 @@ import subprocess
 from collections import Counter
 from decimal import Decimal
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from coopnode.modules.bills.rpc_schemas import IssueBill, ListBills, SetCoopDetails
 from coopnode.modules.books.operations import export_books
@@ -21,6 +21,7 @@ from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
 from tests.modules.bills.billing_coop import CONTACT, PARTY
 from tests.modules.books.bookkeeping import open_shop, set_time
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
+from tests.support.members import built_once
 from tests.support.rpc import rpc
 
 COOP = "co-op"
@@ -40,6 +41,11 @@ class TradingYear:
         self.run("cara", SetInvoiceSettings, **PARTY | CONTACT)
         self.run("bert", SetInvoiceSettings, **PARTY | CONTACT | {"name": "Cafe"})
         self.run("cara", SetCoopDetails, **PARTY | CONTACT | {"name": "Valley eG"})
+
+    @classmethod
+    def create(cls, directory: Path) -> Self:
+        """Like the constructor, but copy the co-op if this process has set it up before."""
+        return built_once(cls)(directory)
 
     def run(self, member: str, request_type: Any, /, **fields: Any) -> Any:
         if member == COOP:

@@ -21,6 +21,7 @@ from coopnode.shop.orders import buyer_automation
 from coopnode.shop.treasury.rpc_schemas import SetTreasuryAccount
 from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.bank_files import camt, camt_entry
+from tests.support.members import built_once
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
@@ -30,6 +31,7 @@ PARTY = {"name": "Mill GmbH", "address": "Elm 3", "postcode": "10115", "city": "
 CONTACT = {"vat_id": "DE136695976", "email": "office@example.org", "phone": "+49 30 123456"}
 
 
+@built_once
 def open_coop(directory: Path) -> OrderEnvironment:
     env = create_environment(directory, others=("cara",))
     set_policy(env.net, "fee_bp", 595)

@@ -14,6 +14,7 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import SetTaxRate
+from tests.support.members import built_once
 from tests.support.order_environment import OrderEnvironment, create_environment, run
 
 LISTINGS: dict[str, dict[str, Any]] = {
@@ -28,6 +29,7 @@ PARIS = {"name": "Cèdre", "street": "1 rue Haute", "postcode": "75001", "city":
 BERLIN = PARIS | {"postcode": "10115", "city": "Berlin", "country": "DE"}
 
 
+@built_once
 def open_shop(directory: Path, *others: str) -> OrderEnvironment:
     """Return a shop in Berlin on 1 March 2027."""
     env = create_environment(directory, others=others)

@@ -15,6 +15,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.cart.checkout import SellerOrderDraft, generate_access_token
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from tests.support.companies import ADDRESS, add_company_user, create_company
+from tests.support.members import built_once
 from tests.support.order_environment import OrderEnvironment, create_environment
 
 T = TypeVar("T")
@@ -64,6 +65,7 @@ class CompanyEnvironment:
         return [self.shop.view_order("anna", order["id"]) for order in orders]
 
 
+@built_once
 def create_company_environment(directory: Path, others: tuple[str, ...] = ()) -> CompanyEnvironment:
     """Create the co-op and the company."""
     shop = create_environment(directory, others=others)

@@ -22,7 +22,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.members import FakeClock, InMemoryCoop, built_once
 from tests.support.rpc import rpc
 
 GOAL = {
@@ -151,6 +151,7 @@ def copy_environment(template: Path, directory: Path, clock: FakeClock) -> RoomE
     return environment
 
 
+@built_once
 def create_environment(directory: Path, *names: str) -> RoomEnvironment:
     """Create a co-op with the given members."""
     net = InMemoryCoop(directory)

@@ -18,7 +18,7 @@ from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, built_once
 from tests.support.rpc import rpc
 
 OIL = {
@@ -72,6 +72,7 @@ class GroupBuyEnvironment:
         self.execute("bert", rpc(CloseGroupBuy), group_buy=group_buy)
 
 
+@built_once
 def create_environment(directory: Path, *extra_members: str) -> GroupBuyEnvironment:
     """Create the co-op and stock anna's oil."""
     net = InMemoryCoop(directory)

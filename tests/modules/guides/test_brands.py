@@ -21,7 +21,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import hidden_fields
 from tests.support.html_pages import parse_page
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 
@@ -31,6 +31,7 @@ LOAF = {"title": "Loaf", "brand": "valley bread", "category": ["Food", "Bread"]}
 
 
 @pytest.fixture
+@set_up_once
 def coop(net: InMemoryCoop) -> InMemoryCoop:
     """Return a co-op in which anna is the steward, bert sells bread and cara is an observer."""
     net.create_coop("anna", "bert", "cara")

@@ -18,7 +18,7 @@ from coopnode.protocol.catalog import office_records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED
 from coopnode.protocol.catalog.office_records import GUIDE
 from coopnode.protocol.durations import DAY_MS
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import run_poll
 
@@ -35,6 +35,7 @@ def appoint_editors(net: InMemoryCoop, *names: str, until_ms: int = 2**50) -> No
 
 
 @pytest.fixture
+@set_up_once
 def coop(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop("anna", "bert", "cara")
     appoint_editors(net, "anna", "bert")

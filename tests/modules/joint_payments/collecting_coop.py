@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -47,7 +46,7 @@ class JointCart:
 class CollectingCoop(TradingYear):
     def __init__(self, directory: Path) -> None:
         super().__init__(directory)
-        self._numbers = count()
+        self._cart_count = 0
         pan = {"title": "Pan", "price_minor": PAN_MINOR, "currency": "EUR", "tax_bp": 1_900}
         for name in ("bert", "cara"):
             self.run(name, AddListing, sku="PAN", listing=pan, quantity_milli=10**8)
@@ -68,7 +67,9 @@ class CollectingCoop(TradingYear):
 
     def check_out(self, method: str = "transfer", shipping: str = "pick-up", /, **quantities: int) -> JointCart:
         """Order pans on bert's site. *shipping* is the method for his own."""
-        return self.check_out_with(f"token {next(self._numbers)}", method, shipping, quantities)
+        token = f"token {self._cart_count}"
+        self._cart_count += 1
+        return self.check_out_with(token, method, shipping, quantities)
 
     def check_out_with(self, token: str, method: str, shipping: str, quantities: dict[str, int]) -> JointCart:
         drafts = [

@@ -50,7 +50,7 @@ from tests.support.stripe_server import API_KEY, running_stripe
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
-    yield (members := CollectingCoop(tmp_path))
+    yield (members := CollectingCoop.create(tmp_path))
     members.env.net.close()
 
 

@@ -14,7 +14,7 @@ from tests.shop.orders.amending import LISTINGS, amend
 
 @pytest.mark.parametrize("is_weighed_first", [False, True])
 def test_final_weight_holds_up_no_order_of_the_cart(tmp_path: Path, is_weighed_first: bool) -> None:
-    coop = CollectingCoop(tmp_path)
+    coop = CollectingCoop.create(tmp_path)
     cheese = LISTINGS["CHEESE"] | {"price_minor": PAN_MINOR, "currency": "EUR"}
     coop.run("anna", AddListing, sku="PAN", listing=cheese, quantity_milli=10_000)
     cart = coop.check_out(anna=1, bert=1, cara=1)
@@ -30,7 +30,7 @@ def test_final_weight_holds_up_no_order_of_the_cart(tmp_path: Path, is_weighed_f
 
 
 def test_refund_less_a_final_weight_settles_the_cart(tmp_path: Path) -> None:
-    coop = CollectingCoop(tmp_path)
+    coop = CollectingCoop.create(tmp_path)
     cheese = LISTINGS["CHEESE"] | {"price_minor": PAN_MINOR, "currency": "EUR"}
     coop.run("anna", AddListing, sku="PAN", listing=cheese, quantity_milli=10_000)
     cart = coop.check_out(anna=1, cara=1)

@@ -18,7 +18,7 @@ from tests.modules.joint_payments.collecting_coop import PAN_MINOR, CollectingCo
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[CollectingCoop]:
-    yield (members := CollectingCoop(tmp_path))
+    yield (members := CollectingCoop.create(tmp_path))
     members.env.net.close()
 
 

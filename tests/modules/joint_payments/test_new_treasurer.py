@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -48,10 +49,10 @@ class ElectingCoop(CollectingCoop):
 
 
 @pytest.fixture
-def coop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ElectingCoop]:
-    members = ElectingCoop(tmp_path)
-    monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {members.env.net["cara"].member_id: members.terms})
-    yield members
+def coop(tmp_path: Path) -> Iterator[ElectingCoop]:
+    members = ElectingCoop.create(tmp_path)
+    with patch.object(reports, "get_treasurer_terms", lambda *_: {members.env.net["cara"].member_id: members.terms}):
+        yield members
     members.env.net.close()
 
 

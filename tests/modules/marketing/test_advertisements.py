@@ -18,7 +18,7 @@ from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, ReverseJourna
 from tests.support import voting
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import parse_page
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.photos import make_image
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
@@ -27,6 +27,7 @@ CLOSES = f"{voting.WINDOW_MS // 1_000}s"
 
 
 @pytest.fixture
+@set_up_once
 def coop(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop("anna", "bert")
     election = {"kind": "elect", "office": "treasurer", "candidates": ["anna", "bert"], "term_ms": 10**10}

@@ -23,7 +23,7 @@ from tests.shop.treasury.audit_steps import leave
 from tests.shop.treasury.journal_steps import MONTH, get_figure, get_report, list_items, record
 from tests.shop.treasury.treasury_coop import appoint_treasurer, set_policy
 from tests.support.member_names import rename
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import run_poll
 
@@ -31,6 +31,7 @@ REPORT = "Customer;Net sales\nMill;1.000,00\ntools;2.500,00\ntools;-500,00\nblog
 
 
 @pytest.fixture
+@set_up_once
 def coop(net: InMemoryCoop) -> FakeTransport:
     net.create_coop("mill", "tools", "blog")
     transport = FakeTransport(net)

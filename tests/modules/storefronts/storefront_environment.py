@@ -21,7 +21,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, built_once
 from tests.support.order_environment import CUSTOMER, FLOUR, SALT
 from tests.support.rpc import rpc
 
@@ -102,6 +102,7 @@ class StorefrontEnvironment:
         self.post.execute("anna", rpc(SubmitOrderAction), order=order, action="complete", data={})
 
 
+@built_once
 def create_environment(directory: Path) -> StorefrontEnvironment:
     """Create the co-op, stock anna's products and open bert's storefront."""
     net = InMemoryCoop(directory)

@@ -34,13 +34,14 @@ from coopnode.shop.treasury.rpc_schemas import (
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.journal_steps import MONTH, get_figure, get_report, list_items, record
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 
 PAN = {"title": "Pan", "price_minor": 11_900, "currency": "EUR", "tax_bp": 1_900}
 
 
 @pytest.fixture
+@set_up_once
 def transport(net: InMemoryCoop) -> FakeTransport:
     """A fee of 1 %, central billing, refunds by sales. Tools pays 10 % commission, and the mill is the treasurer."""
     net.create_coop("mill", "tools", "blog")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -23,16 +24,16 @@ PRICE = {"price_minor": 1_234, "currency": "EUR"}
 
 
 @pytest.fixture
-async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop = LocalCoop(tmp_path)
     anna, bert = coop.create("anna", "bert")
     anna.publish_records([listing_record("FL-25", "Flour", **PRICE), listing_record("pen", "Pen", gtin=GTIN, **PRICE)])
     bert.publish_records([listing_record("P1", "Pen", gtin=GTIN, price_minor=1_100, currency="EUR")])
     coop.sync()
-    async with running_node(anna) as node:
-        enable_email(node)
-        yield node
+    with patch.object(checkout_service, "SELLER_WAIT_MS", 0):
+        async with running_node(anna) as node:
+            enable_email(node)
+            yield node
     coop.close()
 
 

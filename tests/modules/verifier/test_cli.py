@@ -20,7 +20,7 @@ from tests.modules.goal_rooms.testimonial_builders import sign_testimonial
 from tests.protocol.governance.recording_coop import make_chain
 from tests.protocol.offer_cases import OfferCase, offer_cases
 from tests.protocol.orders.sample_proofs import make_accepted_order_messages, make_proof
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 from tests.support.web_harness import MemberNode, listing_record, running_node
@@ -29,6 +29,7 @@ NAMES = ("anna", "bert", "carl")
 
 
 @pytest.fixture
+@set_up_once
 def coop_net(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop(*NAMES)
     run_poll(net, {"anna": 40}, title="Fee", method="number", effect={"kind": "set_by_median", "name": "fee_bp"})

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -15,10 +17,8 @@ MILL = "The Mill"
 
 
 @pytest.fixture
-async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
     """The mill's node; the other two nodes are offline."""
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    coop = create_default_coop(tmp_path)
-    async with running_node(coop.shops[0]) as node:
-        yield node
-    coop.close()
+    with closing(create_default_coop(tmp_path)) as coop, patch.object(checkout_service, "SELLER_WAIT_MS", 0):
+        async with running_node(coop.shops[0]) as node:
+            yield node

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -24,26 +22,16 @@ from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.webhooks import idempotency
 from tests.shop.cart.api_checkout import checkout_body, post_json
+from tests.shop.cart.guest_shop import shop as shop
 from tests.support.guest_browser import member_ids
 from tests.support.order_environment import ADDRESS, FLOUR, INVOICE_SETTINGS
 from tests.support.rpc import rpc
-from tests.support.sample_coop import create_default_coop
-from tests.support.web_harness import RunningNode, running_node
+from tests.support.web_harness import RunningNode
 
 MILL = "The Mill"
 HARDWARE = "Bolts and More"
 CORNER = "Corner Shop"
 ORDER_TOKEN = "A" * 28
-
-
-@pytest.fixture
-async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    """The mill's node; the other two nodes are offline."""
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    coop = create_default_coop(tmp_path)
-    async with running_node(coop.shops[0]) as node:
-        yield node
-    coop.close()
 
 
 async def test_cart_estimate(shop: RunningNode) -> None:

@@ -9,7 +9,7 @@ import pytest
 from coopnode.node.state import own_records
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.moderation.rpc_schemas import ProposeHold
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import WINDOW_MS, advance_time
 
@@ -34,6 +34,7 @@ def publish(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, dict[str, Any
 
 
 @pytest.fixture
+@set_up_once
 def market(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop("anna", "bert", "carl")
     for name in net.members:

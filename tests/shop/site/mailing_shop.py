@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -20,10 +21,12 @@ from tests.support.web_harness import RunningNode, running_node
 
 
 @pytest.fixture
-async def shop(tmp_path: Path, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    monkeypatch.setattr(notifications, "FIRST_EMAIL_WAIT_MS", 0)
-    with closing(create_default_coop(tmp_path)) as coop:
+async def shop(tmp_path: Path, smtp: FakeSmtpServer) -> AsyncIterator[RunningNode]:
+    with (
+        closing(create_default_coop(tmp_path)) as coop,
+        patch.object(checkout_service, "SELLER_WAIT_MS", 0),
+        patch.object(notifications, "FIRST_EMAIL_WAIT_MS", 0),
+    ):
         async with running_node(coop.shops[0]) as node:
             node.node.context.config = replace(node.node.context.config, **mail_settings(smtp))
             yield node

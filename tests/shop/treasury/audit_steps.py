@@ -10,7 +10,7 @@ from coopnode.shop.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetStatement, RequestProof
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import appoint_treasurer, set_policy
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
@@ -57,6 +57,7 @@ def list_outstanding(transport: FakeTransport, name: str = "cara") -> list[int]:
 
 
 @pytest.fixture
+@set_up_once
 def transport(net: InMemoryCoop) -> FakeTransport:
     """Return a co-op with a fee of 1 %, in which anna sells anvils for 1,000 EUR net and cara is the treasurer."""
     net.create_coop("anna", "bert", "cara")

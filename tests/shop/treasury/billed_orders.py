@@ -9,7 +9,7 @@ from coopnode.shop.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetStatement
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import FLOUR, PRICE_LIMIT, set_policy
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 
 MONTH = "2027-01"
@@ -32,6 +32,7 @@ def complete_order(
 
 
 @pytest.fixture
+@set_up_once
 def transport(net: InMemoryCoop) -> FakeTransport:
     """Return three flour sellers that use central billing with a 2 % fee."""
     net.create_coop("anna", "bert", "cara")

@@ -10,7 +10,7 @@ from coopnode.shop.treasury.former_members import preserve_accounts
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.audit_steps import ANVIL, buy_anvil
 from tests.shop.treasury.treasury_coop import publish_all_accounts
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
@@ -18,9 +18,9 @@ BILLED = [118_000, -119_000]
 
 
 @pytest.fixture
-def transport(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> FakeTransport:
-    set_initial_policy(monkeypatch, {"central_billing": "yes", "refund_basis": "trade", "fee_bp": 100})
-    net.create_coop("anna", "bert", "cara")
+@set_up_once
+def transport(net: InMemoryCoop) -> FakeTransport:
+    net.create_coop("anna", "bert", "cara", policy={"central_billing": "yes", "refund_basis": "trade", "fee_bp": 100})
     transport = FakeTransport(net)
     transport.publish_contacts()
     net.run_operation("anna", rpc(AddListing), sku="anvil", listing=ANVIL, quantity_milli=100_000)

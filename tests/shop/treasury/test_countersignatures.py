@@ -13,7 +13,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION
 from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport, RecordJournalEntry
 from tests.shop.treasury.raw_records import get_record_keys, publish_rows
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
@@ -29,6 +29,7 @@ def elect_treasurer(net: InMemoryCoop, name: str) -> None:
 
 
 @pytest.fixture
+@set_up_once
 def coop(net: InMemoryCoop) -> InMemoryCoop:
     """Return a co-op where cara recorded two contributions as treasurer and bert succeeded her."""
     net.create_coop(*FIVE)

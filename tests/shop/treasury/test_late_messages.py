@@ -13,7 +13,7 @@ from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import FLOUR, write_accounts
-from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.members import FakeClock, InMemoryCoop, set_up_once
 from tests.support.message_recovery import back_up, restore
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
@@ -26,6 +26,7 @@ PRICE = 1_070
 
 
 @pytest.fixture
+@set_up_once
 def market(net: InMemoryCoop) -> OrderEnvironment:
     """Return a co-op with central billing on 15 January."""
     net.create_coop("anna", "bert")

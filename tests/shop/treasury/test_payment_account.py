@@ -16,7 +16,7 @@ from coopnode.shop.ledger.periods import get_month
 from coopnode.shop.treasury.books import CoopBooks
 from coopnode.shop.treasury.rpc_schemas import GetStatement, RecordJournalEntry, SetTreasuryAccount
 from tests.support.dashboard import get_tasks
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
@@ -45,9 +45,9 @@ def is_asked_for_account(net: InMemoryCoop, name: str) -> bool:
 
 
 @pytest.fixture
-def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
-    set_initial_policy(monkeypatch, {"leave_ms": 14 * DAY_MS})
-    net.create_coop("anna", "bert", "cara")
+@set_up_once
+def coop(net: InMemoryCoop) -> InMemoryCoop:
+    net.create_coop("anna", "bert", "cara", policy={"leave_ms": 14 * DAY_MS})
     elect(net, "cara")
     set_account(net, "cara", IBAN)
     assert get_iban(net) == IBAN

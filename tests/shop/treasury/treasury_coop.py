@@ -15,7 +15,7 @@ from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.shop.orders import treasury_reporting
 from coopnode.shop.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.rpc import rpc
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
@@ -23,6 +23,7 @@ PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}
 
 
 @pytest.fixture
+@set_up_once
 def transport(net: InMemoryCoop) -> FakeTransport:
     """Return three members, with one completed order for two units of anna's flour."""
     net.create_coop("anna", "bert", "cara")

@@ -25,7 +25,7 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.billed_orders import MONTH, complete_order
 from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy, write_accounts
 from tests.support.bank_files import parse_valid_pain
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_up_once
 from tests.support.module_hooks import list_obligations
 from tests.support.offline_cli import open_offline_cli
 from tests.support.rpc import rpc
@@ -36,6 +36,7 @@ IBANS = {"anna": "NL91ABNA0417164300", "bert": "DE89370400440532013000", "cara":
 
 
 @pytest.fixture
+@set_up_once
 def transport(net: InMemoryCoop) -> FakeTransport:
     """Anna owes 10.70 and bert 21.40 for January, and have been asked for mandates. Cara is owed money."""
     net.create_coop(*IBANS)

@@ -21,7 +21,7 @@ SHARDED_TABLES = {"chunk_entries": "entries", "chunk_bodies": "body"}
 Records = dict[bytes, bytes]
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def shards() -> Iterator[list[postgres.PostgresServer]]:
     postgres.get_server()  # Skips the test if PostgreSQL is not installed.
     servers = [postgres.PostgresServer(), postgres.PostgresServer()]
@@ -41,6 +41,7 @@ def store(tmp_path: Path, shards: list[postgres.PostgresServer]) -> Database:
         columns = f"(chunk_id BIGINT NOT NULL, {column} BYTEA NOT NULL"
         statements += f"DROP TABLE {table}", f"CREATE TABLE {table} {columns}) PARTITION BY HASH (chunk_id)"
         for number, shard in enumerate(shards):
+            shard.execute(f"DROP TABLE IF EXISTS {table}")
             shard.execute(f"CREATE TABLE {table} {columns}, PRIMARY KEY (chunk_id))")
             name = f'"{shard.folder.name}"'
             statements += (
