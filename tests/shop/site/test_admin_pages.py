@@ -275,11 +275,9 @@ def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.
 
 async def test_import_reports_results(node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
     headers = {"Cookie": member.cookie, "Origin": node.url}
-    text = b"Galvanized steel. " * 3
-    rows = b"sku,title,price,description\n"
-    rows += b"".join(b"n%d,Nail %d,0.10 EUR,%b\n" % (index, index, text) for index in range(6_000))
+    rows = b"sku,title,price\n" + b"".join(b"n%d,Nail %d,0.10 EUR\n" % (index, index) for index in range(20_000))
     assert len(rows) > 400_000  # exceeds the normal form size limit
-    bad = rows + b"x,,1,\n"
+    bad = rows + b"x,,1\n"
 
     async def send(form: aiohttp.FormData) -> HttpResponse:
         return await node.request("POST", "/admin/stock/import", data=form, headers=headers)
@@ -288,8 +286,8 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
     assert "1 invalid row. No changes were made" in report
     assert "Rows: 1 · has no title" in report
     assert (await node.perform(rpc(ListInventory)))["total"] == 0
-    assert "6,000 products imported" in parse_page(await send(upload_form(member, bad, skip_bad_rows="1"))).text
-    assert (await node.perform(rpc(ListInventory)))["total"] == 6_000
+    assert "20,000 products imported" in parse_page(await send(upload_form(member, bad, skip_bad_rows="1"))).text
+    assert (await node.perform(rpc(ListInventory)))["total"] == 20_000
     twice = await asyncio.gather(*(send(upload_form(member, rows[: rows.index(b"n900,")])) for _ in range(2)))
     assert all("products imported" in parse_page(response).text for response in twice), (
         "a duplicate submission is harmless"
