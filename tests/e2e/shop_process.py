@@ -259,9 +259,13 @@ def wait_for_sync(shops: list[ShopProcess]) -> None:
     """Wait until all nodes have the same heads and statements, and the content of every head."""
 
     def is_synced() -> bool:
-        statuses = [shop.rpc("status") for shop in shops]
-        is_complete = all(status["coverage"]["complete"] == status["coverage"]["members"] for status in statuses)
-        return is_complete and len({status["frontier"] for status in statuses}) == 1
+        frontiers = set()
+        for shop in shops:  # A status is costly, so stop at the first node that is behind.
+            status = shop.rpc("status")
+            frontiers.add(status["frontier"])
+            if len(frontiers) > 1 or status["coverage"]["complete"] != status["coverage"]["members"]:
+                return False
+        return True
 
     wait_until(is_synced, "all nodes to converge")
 

@@ -51,10 +51,10 @@ async def log_in(browser: Browser, link: str) -> Page:
 
 async def reload_until(page: Page, locator: Locator) -> None:
     """Reload the page until something appears that depends on another node."""
-    for _ in range(120):
+    for attempt in range(1, 31):
         if await locator.count():
             return
-        await page.wait_for_timeout(500)
+        await page.wait_for_timeout(min(500 * attempt, 5_000))  # Some totals are published only once a minute.
         await page.reload()
     raise AssertionError(f"{locator} did not appear in: {await page.inner_text('main')}")
 

@@ -104,9 +104,8 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
         billing={"address": {"street": "Elm 3", "postcode": "1010", "city": "Wien", "country": "AT"}},
     )
     async with asyncio.timeout(60):
-        html = ""
-        while "/invoice/" not in html:  # The message is still in transit.
-            html = await (await page.request.get(page.url)).text()
+        while "/invoice/" not in await (await page.request.get(page.url)).text():
+            await page.wait_for_timeout(250)  # The message is still in transit.
     # The old tab may be refreshing itself, which would abort a reload.
     status_url = page.url
     page = await browser.new_page()
