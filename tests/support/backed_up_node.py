@@ -106,7 +106,7 @@ def patient_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
 @asynccontextmanager
 async def run_backed_up_node(path: Path) -> AsyncIterator[BackedUpNode]:
     async with run_cluster(path) as cluster:
-        anna, *_ = await cluster.create_coop("anna", "bert", "cora")
+        anna, *_ = await cluster.copy_coop("anna", "bert", "cora")
 
         def knows_holders(live: LiveNode) -> bool:
             coop_state = live.context.require_state()

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import asynccontextmanager
+import atexit
+import shutil
+import tempfile
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import aiohttp
 from aiohttp import web
@@ -30,6 +35,7 @@ from coopnode.node.state.publisher import PublisherPhase
 from coopnode.node.storage.tables.catalogs import StreamState
 from coopnode.protocol.catalog import chunks, head, trie
 from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import deflate
@@ -55,9 +61,13 @@ from coopnode.protocol.p2p.session import (
     SessionState,
 )
 from tests.support.members import create_data_dir
+from tests.support.ports import find_free_port
 from tests.support.rpc import rpc
 
 TIMEOUT_S = 30.0
+MAX_TEMPLATE_AGE_S = 300.0
+"""Live nodes use the real clock, and no test should depend on how long ago another one ran."""
+MemberSettings = Mapping[str, Mapping[str, Any]]
 Responder = Callable[[WireMessage], WireMessage | None]
 
 
@@ -130,12 +140,44 @@ def _is_member(live_node: LiveNode) -> bool:
     return live_node.context.is_member
 
 
+def _have_converged(nodes: Sequence[LiveNode]) -> bool:
+    """Return whether all nodes have the same gossip, and the full replicas have every member's catalog."""
+    replicas = (node for node in nodes if node.context.scope.replica is ReplicaMode.FULL)
+    has_one_frontier = len({node.get_frontier() for node in nodes}) == 1
+    return has_one_frontier and all(len(node.get_roots()) == len(nodes) for node in replicas)
+
+
+def _without_backups() -> AbstractContextManager[object]:
+    """Let the nodes find no holders. A member backs up at its start, but a newly founded co-op has no backups yet."""
+    return patch("coopnode.node.runtime.backups.service.rank_holders", return_value={})
+
+
+def _is_connected(live_node: LiveNode, peer_count: int) -> bool:
+    """Return whether the node has that many peers, and has closed any duplicate connection."""
+    gossiper = live_node.node.gossiper
+    return len(gossiper.get_connections()) == len(gossiper.connections) == peer_count
+
+
+@dataclass(frozen=True)
+class _CoopTemplate:
+    """The data directories of a stopped co-op, and the ports at which its members expect each other."""
+
+    path: Path
+    ports: Mapping[str, int]
+    expires_s: float
+
+
+_templates: dict[str, _CoopTemplate] = {}
+
+
 @dataclass
 class LiveCluster:
     """All running nodes of a test."""
 
     path: Path
     nodes: dict[str, LiveNode] = field(default_factory=dict)
+    _next_ports: dict[str, int] = field(default_factory=dict)
+    """Ports for the next start of these nodes. Any other start takes a new one."""
 
     def __getitem__(self, name: str) -> LiveNode:
         return self.nodes[name]
@@ -151,7 +193,7 @@ class LiveCluster:
         node = NodeRuntime(context)
         runner = create_runner(node)
         await runner.setup()
-        site = web.TCPSite(runner, "127.0.0.1", 0)
+        site = web.TCPSite(runner, "127.0.0.1", self._next_ports.pop(name, 0))
         await site.start()
         live_node = self.nodes[name] = LiveNode(name, data_dir, node, runner, lock)
         await node.start(f"http://{context.config.host}:{runner.addresses[0][1]}")
@@ -175,7 +217,7 @@ class LiveCluster:
         await wait_until(partial(_is_member, live_node), f"for {name} to be admitted")
         return live_node
 
-    async def create_coop(self, *names: str, settings: Mapping[str, Mapping[str, Any]] | None = None) -> list[LiveNode]:
+    async def create_coop(self, *names: str, settings: MemberSettings | None = None) -> list[LiveNode]:
         """Create a co-op. The first member founds it and the others join over HTTP."""
         overrides = settings or {}
         first = await self.start(names[0], **overrides.get(names[0], {}))
@@ -183,6 +225,24 @@ class LiveCluster:
         invitation = await first.run_operation(rpc(CreateInvitation), uses=50, endpoints=[first.node.url])
         for name in names[1:]:
             await self.join(name, invitation["invitation"], **overrides.get(name, {}))
+        return await self._wait_until_ready(names)
+
+    async def copy_coop(self, *names: str, settings: MemberSettings | None = None) -> list[LiveNode]:
+        """Start a copy of a co-op from `create_coop`, which takes half the time of founding it.
+
+        Tests share the original, so use this only if no patch could change the founding.
+        """
+        key = repr((names, settings))
+        if key not in _templates or time.monotonic() > _templates[key].expires_s:
+            _templates[key] = await _create_template(names, settings)
+        shutil.copytree(_templates[key].path, self.path, dirs_exist_ok=True)
+        self._next_ports.update(_templates[key].ports)
+        with _without_backups():
+            nodes = [await self.start(name) for name in names]
+            await wait_until(lambda: all(_is_connected(node, len(names) - 1) for node in nodes), "for the connections")
+            return await self._wait_until_ready(names)
+
+    async def _wait_until_ready(self, names: Sequence[str]) -> list[LiveNode]:
         await wait_until(
             lambda: all(
                 live_node.phase is PublisherPhase.READY and live_node.context.consensus.catch_up.is_complete
@@ -208,6 +268,18 @@ async def run_cluster(path: Path) -> AsyncIterator[LiveCluster]:
     finally:
         for name in list(cluster.nodes):
             await cluster.stop(name)
+
+
+async def _create_template(names: Sequence[str], settings: MemberSettings | None) -> _CoopTemplate:
+    path = Path(tempfile.mkdtemp(prefix="coop-"))
+    atexit.register(shutil.rmtree, path)
+    ports = {name: find_free_port() for name in names}
+    async with run_cluster(path) as cluster:
+        cluster._next_ports.update(ports)
+        with _without_backups():
+            nodes = await cluster.create_coop(*names, settings=settings)
+            await wait_until(lambda: _have_converged(nodes), "for convergence")
+    return _CoopTemplate(path, ports, time.monotonic() + MAX_TEMPLATE_AGE_S)
 
 
 # SSRF canary

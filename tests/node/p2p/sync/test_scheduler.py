@@ -148,8 +148,7 @@ async def scenario(tmp_path: Path) -> AsyncIterator[SyncScenario]:
 
 
 async def build_scenario(cluster: LiveCluster, peers: AsyncExitStack) -> SyncScenario:
-    anna, *others = await cluster.create_coop("anna", "bert", "cora", "dora")
-    await wait_until(lambda: len(anna.get_roots()) == 4, "for all profiles")
+    anna, *others = await cluster.copy_coop("anna", "bert", "cora", "dora")
     names = [live_node.name for live_node in others]
     for name in names:
         await cluster.stop(name)
@@ -337,7 +336,7 @@ async def test_stalled_sync_yields_its_slot(
 
 async def test_catch_up_retries_busy_peer(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
-        anna, bert = await cluster.create_coop("anna", "bert")
+        anna, bert = await cluster.copy_coop("anna", "bert")
         await wait_until(lambda: len(anna.get_roots()) == len(bert.get_roots()) == 2, "for profiles")
         await cluster.stop("bert")
         await cluster.stop("anna")
