@@ -38,7 +38,7 @@ def post_comment(tx: Transaction, context: NodeContext, poll: str) -> None:
 async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[tuple[LiveNode, NodeContext]]:
     """Yield a node with more data than fits in one response, and the context of an offline member."""
     async with run_cluster(tmp_path) as cluster:
-        anna, bert = await cluster.create_coop("anna", "bert")
+        anna, bert = await cluster.copy_coop("anna", "bert")
         for number in range(MAX_RESPONSE_BYTES // len(TEXT) + 10):
             if number % MAX_COMMENTS == 0:
                 poll = (await anna.run_operation(rpc(CreateProposal), title=f"{number}", window_ms=3_600_000))["id"]

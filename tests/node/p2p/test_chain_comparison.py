@@ -36,7 +36,7 @@ pytestmark = pytest.mark.on_file
 async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
     """Anna is the only teller, and "image" is a copy of her disk."""
     async with run_cluster(tmp_path) as running:
-        anna, bert = await running.create_coop("anna", "bert", settings={"bert": {"teller": False}})
+        anna, bert = await running.copy_coop("anna", "bert", settings={"bert": {"teller": False}})
         assert anna.context.require_state().tellers == (anna.context.member_id,)
         await running.stop("anna")
         shutil.copytree(tmp_path / "anna", tmp_path / "image")

@@ -105,7 +105,7 @@ async def test_nodes_converge_and_offline_node_catches_up(cluster: LiveCluster) 
 
 
 async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
 
     async def connect(source: LiveNode, other: LiveNode) -> None:
         context = source.node.context
@@ -139,7 +139,7 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
 
 
 async def test_stopping_node_starts_no_catch_up_tasks(cluster: LiveCluster) -> None:
-    anna, _ = await cluster.create_coop("anna", "bert")
+    anna, _ = await cluster.copy_coop("anna", "bert")
     await wait_until(anna.get_open_connections, "for a connection")
     connection = anna.get_open_connections()[0]
     await anna.node.disconnect_peers()
@@ -157,7 +157,7 @@ async def test_task_cancelled_before_it_starts_is_closed(cluster: LiveCluster) -
 
 
 async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: LiveCluster) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     member_id = bert.context.member_id
     slot = bert.context.require_state().slot
     await bert.run_operation(rpc(LeaveCoop))
@@ -191,7 +191,7 @@ async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: Liv
 @pytest_asyncio.fixture
 async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, NodeContext]]:
     """Yield a running node and the context of an offline member for a scripted peer to use."""
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await anna.add_listing("flour", "of anna")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
@@ -281,7 +281,7 @@ async def test_response_of_wrong_type_closes_session(node_and_peer: tuple[LiveNo
 
 
 async def test_slow_peer_does_not_delay_others(cluster: LiveCluster) -> None:
-    anna, bert, cora = await cluster.create_coop("anna", "bert", "cora")
+    anna, bert, cora = await cluster.copy_coop("anna", "bert", "cora")
     await wait_for_convergence(anna, bert, cora)
     await cluster.stop("bert")
     context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
@@ -505,7 +505,7 @@ async def test_node_is_ready_only_after_catching_up(
 
 
 async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveCluster, tmp_path: Path) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await bert.add_listing("flour", "old")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
@@ -532,7 +532,7 @@ async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveClust
 
 
 async def test_duplicate_nodes_halt_until_one_takes_over(cluster: LiveCluster, tmp_path: Path) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await bert.add_listing("flour", "before")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
@@ -604,7 +604,7 @@ async def test_stale_pong_does_not_satisfy_liveness_probe(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise both runs would be reported as duplicates and publishing would halt until a takeover."""
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await wait_for_convergence(anna, bert)
     gossip = anna.node.gossiper
     connection = gossip.get_connections()[bert.context.member_id]
@@ -646,7 +646,7 @@ def record_requests(monkeypatch: pytest.MonkeyPatch) -> list[tuple[WireMessage, 
 async def test_lost_cursors_recover_by_set_reconciliation(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await post_comments(anna, 120)
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
@@ -682,7 +682,7 @@ async def test_lost_cursors_recover_by_set_reconciliation(
 async def test_reconciliation_sends_items_only_the_requester_has(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     poll = await post_comments(anna, 100)
     await wait_for_convergence(anna, bert)
     before = anna.get_frontier()

@@ -38,7 +38,7 @@ BACKGROUND = CHANGES // 3
 async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
     """Yield a co-op in which bert has anna's eggs in his index."""
     async with run_cluster(tmp_path) as nodes:
-        anna, bert = await nodes.create_coop("anna", "bert")
+        anna, bert = await nodes.copy_coop("anna", "bert")
         await anna.add_listing("eggs", "Eggs")
         await wait_until(lambda: bert.node.indexer.search("eggs", 1, 0).total, "for the eggs")
         await converge(nodes)
@@ -220,7 +220,7 @@ async def test_head_is_forwarded_only_while_two_members_are_not_connected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with run_cluster(tmp_path) as cluster:
-        nodes = await cluster.create_coop("anna", "bert", "cora")
+        nodes = await cluster.copy_coop("anna", "bert", "cora")
         anna, _, cora = nodes
         await anna.add_listing("eggs", "Eggs")
 

@@ -61,7 +61,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
 @pytest_asyncio.fixture
 async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, NodeContext]]:
     """Yield a running node and the context of an offline member for a scripted peer to use."""
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
     await cluster.stop("bert")
     with open_member_context(cluster, "bert") as context:
@@ -217,7 +217,7 @@ async def test_items_an_honest_node_may_send_cause_no_ban(node_and_peer: tuple[L
 
 
 async def test_banned_peer_reconnects_after_ban_expires(cluster: LiveCluster) -> None:
-    anna, bert = await cluster.create_coop("anna", "bert")
+    anna, bert = await cluster.copy_coop("anna", "bert")
     (connection,) = anna.get_open_connections()
     anna.node.peer_bans.ban_peer(connection, "it sent a head with a forged signature")
     await wait_until(lambda: not anna.get_open_connections() and not bert.get_open_connections(), "for the disconnect")
@@ -329,7 +329,7 @@ async def test_node_left_behind_bans_nobody_for_a_key_that_it_lacks(
 
 async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> None:
     """Someone signs with cora's old key. bert has not seen the rotation and relays the head."""
-    anna, _, cora = await cluster.create_coop("anna", "bert", "cora")
+    anna, _, cora = await cluster.copy_coop("anna", "bert", "cora")
     old = cora.context.keys
     await cluster.stop("bert")
     await cora.run_operation(rpc(RotateKey))
@@ -355,7 +355,7 @@ def get_identities(live_node: LiveNode, member_id: bytes) -> list[bytes]:
 
 
 async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster) -> None:
-    nodes = await cluster.create_coop("anna", "bert", "cora")
+    nodes = await cluster.copy_coop("anna", "bert", "cora")
     anna, bert, cora = nodes
 
     async def publish_listings(live_node: LiveNode, number: int) -> None:

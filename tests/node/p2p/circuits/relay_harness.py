@@ -133,7 +133,7 @@ class RelayHarness:
 @pytest_asyncio.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[RelayHarness]:
     async with run_cluster(tmp_path) as cluster, AsyncExitStack() as stack:
-        await cluster.create_coop("anna", "bert", "cora")
+        await cluster.copy_coop("anna", "bert", "cora")
         contexts = {}
         for name in ("bert", "cora"):
             await cluster.stop(name)

@@ -79,7 +79,7 @@ async def wait_for_sync(live_node: LiveNode) -> Any:
 
 async def test_manual_sync_recovers_missed_items(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
-        anna, bert = await cluster.create_coop("anna", "bert")
+        anna, bert = await cluster.copy_coop("anna", "bert")
         await wait_until(lambda: len(anna.get_roots()) == len(bert.get_roots()) == 2, "for profiles")
         bert.node.gossiper._on_message = _drop_broadcasts(bert)  # type: ignore[method-assign]
         for number in range(3):
@@ -107,7 +107,7 @@ def _drop_broadcasts(live_node: LiveNode) -> Any:
 
 async def test_node_without_peers_is_not_in_sync(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
-        anna, bert = await cluster.create_coop("anna", "bert")
+        anna, bert = await cluster.copy_coop("anna", "bert")
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for equal frontiers")
         started = await call_control(anna, "sync.start")
         assert started["peers_contacted"] == 1
