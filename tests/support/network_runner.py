@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import msgspec
@@ -61,3 +62,10 @@ def create_cli_runners(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, *name
     monkeypatch.setattr(context, "connect", connect)
     net.create_coop(*names)
     return [NetworkCliRunner(net, name) for name in names]
+
+
+@contextmanager
+def open_cli_runners(net: InMemoryCoop, *names: str) -> Iterator[list[NetworkCliRunner]]:
+    """Yield the runners of `create_cli_runners`. Without the `monkeypatch` fixture, a test can copy its co-op."""
+    with pytest.MonkeyPatch.context() as patch:
+        yield create_cli_runners(net, patch, *names)

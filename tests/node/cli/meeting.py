@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from tests.support.member_names import publish_names
 from tests.support.members import InMemoryCoop
-from tests.support.network_runner import NetworkCliRunner, create_cli_runners
+from tests.support.network_runner import NetworkCliRunner, open_cli_runners
 from tests.support.voting import advance_time
 
 NAMES = ("anna", "bert", "carl", "dora", "emil")
@@ -14,10 +16,10 @@ Members = list[NetworkCliRunner]
 
 
 @pytest.fixture
-def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> Members:
-    runners = list(create_cli_runners(net, monkeypatch, *NAMES))
-    publish_names(net)
-    return runners
+def members(net: InMemoryCoop) -> Iterator[Members]:
+    with open_cli_runners(net, *NAMES) as runners:
+        publish_names(net)
+        yield runners
 
 
 def propose(member: NetworkCliRunner, *args: str) -> str:

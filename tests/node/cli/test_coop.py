@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
@@ -13,7 +14,7 @@ from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.protocol.governance.parameters import get_criteria
 from tests.support.cli_runner import NodeCli
 from tests.support.members import InMemoryCoop
-from tests.support.network_runner import NetworkCliRunner, create_cli_runners
+from tests.support.network_runner import NetworkCliRunner, create_cli_runners, open_cli_runners
 from tests.support.voting import advance_time, get_coop_state, open_poll, run_poll
 
 NAMES = ("anna", "bert", "carl")
@@ -21,8 +22,9 @@ YES = dict.fromkeys(NAMES, "yes")
 
 
 @pytest.fixture
-def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, NetworkCliRunner]:
-    return dict(zip(NAMES, create_cli_runners(net, monkeypatch, *NAMES), strict=True))
+def members(net: InMemoryCoop) -> Iterator[dict[str, NetworkCliRunner]]:
+    with open_cli_runners(net, *NAMES) as runners:
+        yield dict(zip(NAMES, runners, strict=True))
 
 
 def test_charter_help_matches_templates() -> None:

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from tests.support.members import InMemoryCoop
-from tests.support.network_runner import NetworkCliRunner, create_cli_runners
+from tests.support.network_runner import NetworkCliRunner, open_cli_runners
 from tests.support.voting import accept_nominations, advance_time
 
 NAMES = ("anna", "bert", "carl", "dora")
 
 
 @pytest.fixture
-def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, NetworkCliRunner]:
-    return dict(zip(NAMES, create_cli_runners(net, monkeypatch, *NAMES), strict=True))
+def members(net: InMemoryCoop) -> Iterator[dict[str, NetworkCliRunner]]:
+    with open_cli_runners(net, *NAMES) as runners:
+        yield dict(zip(NAMES, runners, strict=True))
 
 
 def open_poll(net: InMemoryCoop, member: NetworkCliRunner, *args: str, closes: str = "5s") -> str:

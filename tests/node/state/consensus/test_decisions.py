@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -242,9 +243,7 @@ def test_equivocating_teller_is_recorded_and_replaced(net: InMemoryCoop) -> None
     assert_quiescent(net)
 
 
-def test_double_vote_is_recorded_although_its_slot_is_finalized_without_it(
-    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_double_vote_is_recorded_although_its_slot_is_finalized_without_it(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES)
     state = get_coop_state(net)
     offender = net[get_member_name(net, state.tellers[3])]
@@ -254,17 +253,17 @@ def test_double_vote_is_recorded_although_its_slot_is_finalized_without_it(
         is_finalized = get_coop_state(net).slot > state.slot
         return [action for action in select(block, *args) if action["kind"] != "evidence" or is_finalized]
 
-    monkeypatch.setattr(mempool, "select_actions", select_too_early)
     fields: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot + 1}
     skip = sign_statement(offender, statements.SKIP, revision=net.clock.now_us, **fields)
     final = sign_statement(offender, statements.FINAL, revision=net.clock.now_us, **fields, block=bytes(32))
-    net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
-    run_poll(net, dict.fromkeys(NAMES, "yes"))
+    with patch.object(mempool, "select_actions", select_too_early):
+        net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
+        run_poll(net, dict.fromkeys(NAMES, "yes"))
     assert get_coop_state(net).members[offender.member_id].fault_slot == state.slot + 1
     assert_quiescent(net)
 
 
-def test_double_vote_of_a_finalized_slot_survives_a_restart(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_double_vote_of_a_finalized_slot_survives_a_restart(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES)
     state = get_coop_state(net)
     offender = net[get_member_name(net, state.tellers[3])]
@@ -276,8 +275,7 @@ def test_double_vote_of_a_finalized_slot_survives_a_restart(net: InMemoryCoop, m
     def select_without_evidence(*args: Any) -> list[Any]:
         return [action for action in select(*args) if action["kind"] != "evidence"]
 
-    with monkeypatch.context() as patch:
-        patch.setattr(mempool, "select_actions", select_without_evidence)
+    with patch.object(mempool, "select_actions", select_without_evidence):
         net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
         run_poll(net, dict.fromkeys(NAMES, "yes"))
     assert get_coop_state(net).slot > state.slot
