@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, get_coop_state
 
 
 @pytest.fixture
-def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
-    set_initial_policy(monkeypatch, {"founding_ms": 120_000, "wait_ms": 60_000, "leave_ms": 60_000})
-    net.create_coop("anna", "bert", "cora")
+def coop(net: InMemoryCoop) -> InMemoryCoop:
+    net.create_coop("anna", "bert", "cora", policy={"founding_ms": 120_000, "wait_ms": 60_000, "leave_ms": 60_000})
     wait(net)
     return net
 

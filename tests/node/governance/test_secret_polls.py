@@ -29,7 +29,7 @@ from coopnode.protocol.governance.statements import BALLOT, TRUSTEE
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.belenios import assert_belenios_accepts
 from tests.support.lying_trustee import make_liar
-from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
+from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
@@ -50,14 +50,13 @@ FEE = {"kind": "set_by_median", "name": "fee"}
 
 
 @pytest.fixture
-def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
-    set_initial_policy(monkeypatch, {"decryption_ms": 20_000})
-    create_named_coop(net, *FIVE)
+def coop(net: InMemoryCoop) -> InMemoryCoop:
+    create_named_coop(net, *FIVE, decryption_ms=20_000)
     return net
 
 
-def create_named_coop(net: InMemoryCoop, *names: str) -> None:
-    net.create_coop(*names)
+def create_named_coop(net: InMemoryCoop, *names: str, **policy: int) -> None:
+    net.create_coop(*names, policy=policy)
     for name in names:
         net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
 

@@ -126,8 +126,8 @@ def low_quotas(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def harness(net: InMemoryCoop, low_quotas: None) -> ThrottleHarness:
-    net.create_coop("anna", "bert", "cora")
+def harness(net: InMemoryCoop) -> ThrottleHarness:
+    net.create_coop("anna", "bert", "cora", policy={"fee_bp": 0, **LOW_QUOTAS})
     net.clock.now_us = START_US
     return ThrottleHarness(net)
 

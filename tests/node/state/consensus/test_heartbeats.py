@@ -8,7 +8,7 @@ from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state.consensus.heartbeats import HeartbeatMonitor
 from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.statements import BLOCK, HEARTBEAT, RECONVENE
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop
 from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -24,12 +24,8 @@ from tests.support.voting import (
 pytestmark = pytest.mark.batch
 
 FOUR = NAMES[:4]
-
-
-@pytest.fixture(autouse=True)
-def use_short_periods(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Heartbeats every minute. Silence costs the seat after 4 minutes and the vote after 8; it is proposed 1 later."""
-    set_initial_policy(monkeypatch, {"teller_silence_ms": 240_000, "member_silence_ms": 480_000})
+SHORT_PERIODS = {"teller_silence_ms": 240_000, "member_silence_ms": 480_000}
+"""Heartbeats every minute. Silence costs the seat after 4 minutes and the vote after 8; it is proposed 1 later."""
 
 
 def wait_minutes(net: InMemoryCoop, minutes: int) -> None:
@@ -43,7 +39,7 @@ def get_teller_ids(net: InMemoryCoop) -> set[bytes]:
 
 
 def test_joiner_who_never_starts_blocks_nothing(net: InMemoryCoop) -> None:
-    net.create_coop("anna")
+    net.create_coop("anna", policy=SHORT_PERIODS)
     bert = net.create_member("bert")
     bert.context.consensus.heartbeats.is_node_running = False
     net.join("bert", net.create_invitation("anna"))
@@ -61,7 +57,7 @@ def test_joiner_who_never_starts_blocks_nothing(net: InMemoryCoop) -> None:
 
 
 def test_idle_coop_replaces_silent_teller_who_returns_unaided(net: InMemoryCoop) -> None:
-    net.create_coop(*FOUR)
+    net.create_coop(*FOUR, policy=SHORT_PERIODS)
     dora_id = net["dora"].member_id
     slot = get_coop_state(net).slot
     wait_minutes(net, 6)
@@ -86,7 +82,7 @@ def test_idle_coop_replaces_silent_teller_who_returns_unaided(net: InMemoryCoop)
 def test_leader_cannot_evict_a_member_by_ignoring_heartbeats(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    net.create_coop(*FOUR)
+    net.create_coop(*FOUR, policy=SHORT_PERIODS)
     state = get_coop_state(net)
     leader = net[get_member_name(net, state.get_leader(state.slot + 1))]
     victim_id = state.get_leader(state.slot + 2)
@@ -103,7 +99,7 @@ def test_leader_cannot_evict_a_member_by_ignoring_heartbeats(
 
 
 def test_outage_of_all_nodes_evicts_nobody(net: InMemoryCoop) -> None:
-    net.create_coop(*FOUR)
+    net.create_coop(*FOUR, policy=SHORT_PERIODS)
     slot = get_coop_state(net).slot
     net.clock.tick(60)
     net.offline = {"dora"}
@@ -117,7 +113,7 @@ def test_outage_of_all_nodes_evicts_nobody(net: InMemoryCoop) -> None:
 
 def test_caller_lost_during_the_wait_is_left_out(net: InMemoryCoop) -> None:
     """As one of three new tellers, the caller would stall the reconvened co-op."""
-    net.create_coop(*FOUR)
+    net.create_coop(*FOUR, policy=SHORT_PERIODS)
     senior, second, *lost = (get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors)
     net.stop(lost[0])
     net.offline = {senior, second}
