@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 @pytest.fixture
 def shops(tmp_path: Path, pebble: PebbleAuthority, mail: MailServer) -> Iterator[list[ShopProcess]]:
-    """A node with HTTPS but no domain name, and a node that advertises no address and so must dial the first."""
+    """Two stopped nodes. One has HTTPS but no domain name. The other advertises no address, and so must dial."""
     anna = ShopProcess.create(
         tmp_path,
         "anna",
@@ -39,7 +39,6 @@ def shops(tmp_path: Path, pebble: PebbleAuthority, mail: MailServer) -> Iterator
         for shop in shops:
             shop.command_prefix = pebble.command_prefix
             stack.callback(shop.kill)
-        start_all(shops)
         yield shops
 
 
@@ -62,6 +61,7 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
     shops: list[ShopProcess], pebble: PebbleAuthority, mail: MailServer, tmp_path: Path
 ) -> None:
     anna, bert = shops
+    start_all(shops)
     url = f"https://{LOCALHOST}:{pebble.https_port}"
     tls = ssl.create_default_context(cafile=pebble.root_pem)
     wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
@@ -103,8 +103,8 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
 def test_failed_change_of_address_is_undone(
     shops: list[ShopProcess], pebble: PebbleAuthority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    anna = shops[0].start()
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(pebble.server_pem))
-    anna = shops[0]
     tls = ssl.create_default_context(cafile=pebble.root_pem)
     wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
     settings = (anna.home / "config.toml").read_text()

@@ -13,8 +13,10 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.common.features import get_modules
 from tests.browser.conftest import browser as browser
+from tests.e2e.network_checks import count_votes
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, start_all, wait_until
 from tests.e2e.web_forms import log_in
 from tests.support import interop
@@ -109,12 +111,15 @@ async def test_two_nodes_trade_and_vote(start_bare_shops: StartShops, browser: B
     wait_until(lambda: all(get_proposal_state(shop, poll) == "open" for shop in shops), "the poll to open")
     for shop in shops:
         shop.cli("vote", "cast", poll, "yes")
-    wait_until(lambda: count_yes_no(cafe.cli_json("vote", "show", poll)["tally"]) == [2, 0], "both ballots")
+    wait_until(lambda: count_votes(cafe, poll) == [2, 0], "both ballots")
+    assert count_yes_no(cafe.cli_json("vote", "show", poll)["tally"]) == [2, 0]
 
     for shop in shops:
         await log_in(page, shop)
         assert await find_broken_links(page, shop.url, "/", "/admin") == {}
         assert shop.rpc("job.list")["jobs"] == []
+        if shop is mill:  # Spare the other node from compiling the same templates.
+            shutil.copytree(DataDirectory(mill.home).templates, DataDirectory(cafe.home).templates, dirs_exist_ok=True)
     assert "Traceback" not in mill.try_cli("doctor").stderr
 
 
