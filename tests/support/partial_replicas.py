@@ -55,7 +55,7 @@ def _is_indexed(live_node: LiveNode, last: int) -> bool:
 async def run_shops(path: Path, **settings: Any) -> AsyncIterator[tuple[LiveCluster, LiveNode, LiveNode, LiveNode]]:
     """Run anna (sells nails), bert (a partial replica) and cleo (a full replica)."""
     async with run_cluster(path) as cluster:
-        anna, bert, cleo = await cluster.create_coop(
+        anna, bert, cleo = await cluster.copy_coop(
             "anna", "bert", "cleo", settings={"bert": settings or {"replica": "light"}}
         )
         await publish(anna, NAILS, "Nails, 50 mm", 250)
