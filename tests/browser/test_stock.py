@@ -16,12 +16,11 @@ EGGS = {"title": "Free-range eggs", "price_minor": 300, "currency": "EUR", "gtin
 
 async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> None:
     await shop.node.execute(AddListing("E6", EGGS, 30_000))
-    await log_in(page, shop)
     await page.set_viewport_size({"width": 390, "height": 800})
     product = page.get_by_role("combobox", name="Product").first
     quantity = page.get_by_label("Free-range eggs", exact=True)
 
-    await page.goto(f"{shop.url}/admin/stock/receipt")
+    await log_in(page, shop, "/admin/stock/receipt")
     await product.press_sequentially("4006381333931\n")
     await expect(quantity).to_be_focused()
     await quantity.fill("12")
