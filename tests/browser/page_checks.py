@@ -99,10 +99,7 @@ async def expand_details(page: Page) -> None:
 
 async def _load_axe(page: Page) -> None:
     await page.wait_for_load_state()
-    # Unlike with `page.evaluate`, Chromium keeps the compiled script for the next page.
-    session = await page.context.new_cdp_session(page)
-    await session.send("Runtime.evaluate", {"expression": f"{_read_axe()}; 0"})
-    await session.detach()
+    await page.evaluate(f"{_read_axe()}; 0")
 
 
 async def _run_axe(page: Page, name: str, options: Mapping[str, object]) -> None:
