@@ -32,17 +32,24 @@ from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer
 from tests.modules.companies.company_environment import ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.modules.trade_accounts.trade_environment import load_account, load_invoice_file, set_terms
 from tests.support.companies import ADDRESS, get_user
+from tests.support.members import built_once
 from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
 
 
-@pytest.fixture
-def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
-    environment = create_company_environment(tmp_path, others=("cora",))
+@built_once
+def create_company_with_terms(directory: Path) -> CompanyEnvironment:
+    environment = create_company_environment(directory, others=("cora",))
     context = environment.shop.net["bert"].context
     context.config = replace(context.config, smtp_server="localhost:25")
     environment.act(suppliers.apply_to_sellers, environment.user_ids[ADMIN], ["anna"])
     set_terms(environment.shop, ADDRESS.name, credit_limit="20", monthly_invoice=True)
+    return environment
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
+    environment = create_company_with_terms(tmp_path)
     yield environment
     environment.shop.net.close()
 

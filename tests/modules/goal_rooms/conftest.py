@@ -17,7 +17,7 @@ def create_room_env(tmp_path_factory: pytest.TempPathFactory) -> Callable[[], Ro
     number = count()
     template = create_environment(path / "founded")
     template.net.close()
-    return lambda: copy_environment(path / "founded", path / str(next(number)), template.net.clock)
+    return lambda: copy_environment(path / str(next(number)), path / "founded", template.net.clock.now_us)
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -136,10 +136,11 @@ class RoomEnvironment:
         return any(text.encode() in path.read_bytes() for path in files)
 
 
-def copy_environment(template: Path, directory: Path, clock: FakeClock) -> RoomEnvironment:
+@built_once
+def copy_environment(directory: Path, template: Path, now_us: int) -> RoomEnvironment:
     """Start the nodes of an existing co-op from a copy of its data directories."""
-    shutil.copytree(template, directory)
-    net = InMemoryCoop(directory, clock=replace(clock))
+    shutil.copytree(template, directory, dirs_exist_ok=True)
+    net = InMemoryCoop(directory, clock=FakeClock(now_us))
     names = sorted(path.name for path in directory.iterdir())
     for name in names:
         net.start(name)

@@ -48,6 +48,7 @@ from tests.modules.companies.company_environment import ABE, ADMIN, RITA, Compan
 from tests.shop.shipping.schedules import set_days, set_time
 from tests.support.companies import get_user
 from tests.support.dashboard import get_tasks
+from tests.support.members import built_once
 from tests.support.module_hooks import list_obligations
 from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment
@@ -131,12 +132,18 @@ class Site:
         )
 
 
-@pytest.fixture
-def site(tmp_path: Path) -> Iterator[Site]:
+@built_once
+def create_site(directory: Path) -> Site:
     """It is Monday, 22 March. Anna delivers on Tuesdays and Fridays, and the clocks go forward on Sunday."""
-    site = Site(create_company_environment(tmp_path))
+    site = Site(create_company_environment(directory))
     set_time(site.shop, "2027-03-22 10:00Z")
     set_days(site.shop)
+    return site
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
+    site = create_site(tmp_path)
     yield site
     site.shop.net.close()
 

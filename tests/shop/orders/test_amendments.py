@@ -18,16 +18,23 @@ from coopnode.shop.orders.batches.rpc_schemas import GetPickList, ReportShortage
 from coopnode.shop.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.shop.orders.amending import LISTINGS, amend, pick_up, stock_shop
+from tests.support.members import built_once
 from tests.support.order_emails import render_seller_email
 from tests.support.order_environment import OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
 
+@built_once
+def create_stocked_shop(directory: Path) -> OrderEnvironment:
+    """Anna has 100 of each listing. Shipping costs 5.95, is free from 100.00 and needs 10.00."""
+    env = create_environment(directory)
+    stock_shop(env)
+    return env
+
+
 @pytest.fixture
 def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
-    """Anna has 100 of each listing. Shipping costs 5.95, is free from 100.00 and needs 10.00."""
-    env = create_environment(tmp_path)
-    stock_shop(env)
+    env = create_stocked_shop(tmp_path)
     yield env
     env.net.close()
 

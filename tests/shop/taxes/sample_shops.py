@@ -20,7 +20,7 @@ from coopnode.shop.orders.amendments.rpc_schemas import PreviewAmendment
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import ImportTaxRates, SetTaxRate
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, built_once
 from tests.support.order_environment import OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
@@ -41,14 +41,20 @@ PRODUCTS: dict[str, dict[str, Any]] = {
 }
 
 
-@pytest.fixture
-def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+@built_once
+def create_net_price_shop(directory: Path) -> OrderEnvironment:
     """Every product costs 100.00, and shipping 10.00, before tax."""
-    env = create_environment(tmp_path)
+    env = create_environment(directory)
     net_price = {"currency": "USD", "tax_included": False}
     run(env, SetShippingMethod, name="parcel", fee_minor=1_000, **net_price)
     for sku, fields in PRODUCTS.items():
         run(env, AddListing, sku=sku, listing={"title": sku, "price_minor": 10_000, **net_price, **fields})
+    return env
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    env = create_net_price_shop(tmp_path)
     yield env
     env.net.close()
 
