@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from importlib import resources
 from pathlib import Path
@@ -14,13 +14,8 @@ PHONE: ViewportSize = {"width": 390, "height": 844}
 DESKTOP: ViewportSize = {"width": 1280, "height": 900}
 SCREENSHOT_DIR = Path(__file__).resolve().parents[2] / "build" / "pages"
 
-PageCheck = Callable[[Page, str], Awaitable[None]]
-"""`check_page`, or `check_layout` where another test checks the same page in full."""
-
-_COLOR_RULES = ["color-contrast", "link-in-text-block"]
-"""The axe-core rules whose result depends on colors."""
-_WIDTH_RULES = ["scrollable-region-focusable"]
-"""The axe-core rules whose result depends on the width of the screen."""
+_APPEARANCE_RULES = ["color-contrast", "link-in-text-block", "scrollable-region-focusable"]
+"""The axe-core rules whose result depends on colors or on the width of the screen."""
 # Measuring contrast takes most of axe-core's time, so it measures only the first of the texts that look the same.
 _RUN_AXE_JS = """async (options) => {
     const backgrounds = new Map([[null, '']]);
@@ -66,23 +61,9 @@ async def check_page(page: Page, name: str) -> None:
     await check_layout(page, f"{name}-desktop")
     await page.emulate_media(color_scheme="dark")
     await check_layout(page, f"{name}-dark")
-    await _run_axe(page, f"{name} in dark mode", {"runOnly": _COLOR_RULES + _WIDTH_RULES})
+    await _run_axe(page, f"{name} in dark mode", {"runOnly": _APPEARANCE_RULES})
     await page.set_viewport_size(viewport)
     await page.emulate_media(color_scheme="light")
-
-
-async def check_translation(page: Page, name: str) -> None:
-    """Like `check_page`, but without the colors, for a page that is also checked in English."""
-    viewport = page.viewport_size or DESKTOP
-    await _load_axe(page)
-    await page.set_viewport_size(PHONE)
-    await check_layout(page, f"{name}-phone")
-    await _run_axe(page, name, {"rules": {rule: {"enabled": False} for rule in _COLOR_RULES}})
-    await page.set_viewport_size(DESKTOP)
-    await check_layout(page, f"{name}-desktop")
-    # A page may have nothing that scrolls, but it has a language, which shows that axe-core ran.
-    await _run_axe(page, f"{name} on a desktop", {"runOnly": [*_WIDTH_RULES, "html-has-lang"]})
-    await page.set_viewport_size(viewport)
 
 
 async def check_layout(page: Page, name: str) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from PIL import Image
 from playwright.async_api import Locator, Page, expect
 
-from tests.browser.page_checks import PageCheck, check_layout
+from tests.browser.page_checks import check_page
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -68,18 +68,18 @@ class Person:
                 image.save(ROOT / f"docs/images/tutorial-{name}.webp", quality=80)
 
 
-async def enter_details(owner: Person, link: str, shop_name: str, check: PageCheck = check_layout) -> None:
+async def enter_details(owner: Person, link: str, shop_name: str) -> None:
     await owner.open(link)
-    await check(owner.page, "setup-account")
+    await check_page(owner.page, "setup-account")
     await owner.fill({"Username or email": "owner@example.org", "Password": "oven thistle ladder quartz"})
     await owner.click("Continue")
-    await check(owner.page, "setup-shop")
+    await check_page(owner.page, "setup-shop")
     await owner.fill({"Shop name": shop_name, "Address": "Mill Street 4", "Country": "DE"})
     await owner.click("Continue")
 
 
-async def finish_setup(owner: Person, check: PageCheck = check_layout) -> None:
-    await check(owner.page, "setup-recovery")
+async def finish_setup(owner: Person) -> None:
+    await check_page(owner.page, "setup-recovery")
     await owner.fill({"I have stored it safely": True})
     await owner.click("Finish")
     await expect(owner.page.get_by_role("heading", name="Set up your shop")).to_be_visible(timeout=120_000)

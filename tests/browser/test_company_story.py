@@ -24,7 +24,7 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ExportOrders, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.login import log_in
-from tests.browser.page_checks import DESKTOP, PageCheck, check_layout, check_page
+from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.shop_network import ShopNetwork
 from tests.conformance.einvoices import schematron
 from tests.support.backups import restore_file, write_file
@@ -73,12 +73,6 @@ def nodes(network: ShopNetwork) -> list[RunningNode]:
     return network.nodes
 
 
-@pytest.fixture
-def check(request: pytest.FixtureRequest) -> PageCheck:
-    """The markup does not depend on the database, so only the run on SQLite checks accessibility."""
-    return check_layout if request.config.getoption("--postgresql") else check_page
-
-
 async def press(page: Page, name: str) -> None:
     async with page.expect_navigation():
         await page.get_by_role("button", name=name, exact=True).first.click()
@@ -96,7 +90,7 @@ async def reload_until(page: Page, text: str | re.Pattern[str], count: int = 1) 
     deadline = time.monotonic() + 60
     while await page.get_by_text(text, exact=True).count() < count:
         assert time.monotonic() < deadline, await page.get_by_role("main").inner_text()
-        await page.wait_for_timeout(500)  # Reloading takes CPU time from the nodes.
+        await page.wait_for_timeout(250)  # Reloading takes CPU time from the nodes.
         await page.reload()
 
 
@@ -111,10 +105,10 @@ async def sign_in(browser: Browser, node: RunningNode, email: str) -> Page:
     return page
 
 
-async def register(browser: Browser, home: RunningNode, check: PageCheck) -> tuple[Page, Page]:
+async def register(browser: Browser, home: RunningNode) -> tuple[Page, Page]:
     """Ada registers the company and invites Rita, who may spend 100 euros at a time."""
     ada = await sign_in(browser, home, ADA)
-    await check(ada, "company-register")
+    await check_page(ada, "company-register")
     await ada.get_by_label("Country").select_option("DE")
     details = {"Legal business name": COMPANY, "Street address": "Quay 1", "Postal code": "10115", "City": "Berlin"}
     for label, value in (details | {"VAT ID": "DE136695976"}).items():
@@ -126,17 +120,17 @@ async def register(browser: Browser, home: RunningNode, check: PageCheck) -> tup
     for label, value in {"Street address": "Dock Road 9", "Postal code": "20457", "City": "Hamburg"}.items():
         await ada.get_by_label(label).fill(value)
     await press(ada, "Save address")
-    await check(ada, "company-sites")
+    await check_page(ada, "company-sites")
     await ada.get_by_role("link", name="Cost centers").click()
     for name in ("Kitchen", "Workshop"):
         await ada.get_by_label("Cost center", exact=True).fill(name)
         await press(ada, "Save")
-    await check(ada, "company-cost-centers")
+    await check_page(ada, "company-cost-centers")
     await ada.get_by_role("link", name="Users").click()
     await ada.get_by_label("Email").fill(RITA)
     await ada.get_by_label("Limit per order").fill("100")
     await press(ada, "Send invitation")
-    await check(ada, "company-users")
+    await check_page(ada, "company-users")
     assert [message["To"] for message in await take_emails(home)] == [RITA]
     rita = await sign_in(browser, home, RITA)
     await press(rita, "Accept invitation")
@@ -154,7 +148,8 @@ async def get_terms(browser: Browser, ada: Page, sellers: list[RunningNode]) -> 
     pages = []
     for seller, price_list in zip(sellers, ("Canteens", ""), strict=True):
         pages.append(page := await browser.new_page(viewport=DESKTOP))
-        await log_in(page, seller, "/admin/customers")
+        await log_in(page, seller)
+        await page.goto(f"{seller.url}/admin/customers")
         await reload_until(page, COMPANY)
         await page.get_by_role("link", name=COMPANY).click()
         await page.get_by_label("Credit limit").fill("2000")
@@ -166,9 +161,9 @@ async def get_terms(browser: Browser, ada: Page, sellers: list[RunningNode]) -> 
     return pages
 
 
-async def request_order(rita: Page, home: RunningNode, upload: str, total: str, check: PageCheck) -> None:
+async def request_order(rita: Page, home: RunningNode) -> None:
     await rita.get_by_role("main").get_by_role("link", name="Quick order").click()
-    file = {"name": "order.csv", "mimeType": "text/csv", "buffer": upload.encode()}
+    file = {"name": "order.csv", "mimeType": "text/csv", "buffer": UPLOAD.encode()}
     await rita.get_by_label("Or upload").set_input_files(file)  # type: ignore[arg-type]
     await press(rita, "Review order")
     await press(rita, "Add all to cart")
@@ -177,8 +172,8 @@ async def request_order(rita: Page, home: RunningNode, upload: str, total: str, 
     await rita.get_by_label("Cost center").select_option("Kitchen")
     await rita.get_by_role("combobox", name="Delivery site").select_option(index=1)
     await rita.get_by_label("Internal note").fill("Stock for the new kitchen in Hamburg")
-    await expect(rita.locator(".sum")).to_contain_text(total)
-    await check(rita, "company-checkout")
+    await expect(rita.locator(".sum")).to_contain_text("€586.60")
+    await check_page(rita, "company-checkout")
     await press(rita, "Request approval")
     await expect(rita.get_by_text("Awaiting approval")).to_be_visible()
 
@@ -200,19 +195,17 @@ def check_invoices(path: Path) -> None:
 
 
 @pytest.mark.timeout(900)
-async def test_company_buys_from_two_sellers_and_moves(
-    browser: Browser, nodes: list[RunningNode], check: PageCheck
-) -> None:
+async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: list[RunningNode]) -> None:
     *sellers, home = nodes
-    ada, rita = await register(browser, home, check)
+    ada, rita = await register(browser, home)
     seller_pages = await get_terms(browser, ada, sellers)
     await take_emails(home)
-    await request_order(rita, home, UPLOAD, "€586.60", check)
+    await request_order(rita, home)
     assert [(await seller.node.execute(ListOrders())).total for seller in sellers] == [0, 0]
 
     (message,) = [message for message in await take_emails(home) if ORDER_NUMBER in message["Subject"]]
     await ada.goto(home.url + find_path(message, "/account/company/orders/"))
-    await check(ada, "company-approval")
+    await check_page(ada, "company-approval")
     await press(ada, "Approve and order")
     await reload_until(ada, "accepted", 2)
 
@@ -234,12 +227,12 @@ async def test_company_buys_from_two_sellers_and_moves(
         await expect(rita.get_by_role("button", name="Mark as received")).to_have_count(remaining)
     await reload_until(ada, "received", 2)
     await reload_until(ada, re.compile("^Invoices:"), 2)
-    await check(ada, "company-order")
+    await check_page(ada, "company-order")
     await ada.get_by_role("main").get_by_role("link", name="Orders", exact=True).click()
-    await check(ada, "company-orders")
+    await check_page(ada, "company-orders")
     await ada.get_by_role("link", name="Spend").click()
     await expect(ada.get_by_role("heading", name="€586.60 in 2 orders")).to_be_visible()
-    await check(ada, "company-spend")
+    await check_page(ada, "company-spend")
     middles = "row => [...row.children].map(cell => cell.getBoundingClientRect()).map(box => box.y + box.height / 2)"
     name_y, *others_y = await ada.locator(".bars li").first.evaluate(middles)
     assert others_y == pytest.approx([name_y, name_y], abs=2)  # the name, bar and amount are in one row
@@ -249,7 +242,7 @@ async def test_company_buys_from_two_sellers_and_moves(
 
     await ada.get_by_role("main").get_by_role("link", name="Settings").click()
     await ada.get_by_text("Back up or move the account").click()
-    await check(ada, "company-settings")
+    await check_page(ada, "company-settings")
     await ada.get_by_label("New passphrase").fill(PASSPHRASE)
     export = await download(ada, "Export company account")
     assert f"{ADA} has exported your company account" in [email["Subject"] for email in await take_emails(nodes[2])]
@@ -265,14 +258,15 @@ async def test_company_buys_from_two_sellers_and_moves(
     check_invoices(await download(moved, "Download invoices"))
     await moved.goto(f"{sellers[1].url}/account/company/suppliers")
     await reload_until(moved, re.compile("Your terms apply here once"), 2)
-    await check(moved, "company-move-waiting")
+    await check_page(moved, "company-move-waiting")
     await ada.get_by_role("link", name="Suppliers").click()
     await reload_until(ada, "Move requested", 3)
-    await check(ada, "company-move-requested")
+    await check_page(ada, "company-move-requested")
     admin = await browser.new_page(viewport=DESKTOP)  # one seller confirms, and the company does for the other
-    await log_in(admin, sellers[0], "/admin/customers")
+    await log_in(admin, sellers[0])
+    await admin.goto(f"{sellers[0].url}/admin/customers")
     await admin.get_by_role("link", name=COMPANY).click()
-    await check(admin, "customer-move-requested")
+    await check_page(admin, "customer-move-requested")
     await press(admin, "Confirm move")
     await reload_until(moved, re.compile("Invoices are due in 30 days"))
     await press(ada, "Confirm move")
@@ -286,7 +280,7 @@ async def test_company_buys_from_two_sellers_and_moves(
     await admin.locator("summary", has_text="Block buyer").click()
     await press(admin, "Block buyer")
     await expect(admin.get_by_role("button", name=f"Remove {COMPANY}")).to_be_visible()
-    await check(admin, "blocked-buyers")
+    await check_page(admin, "blocked-buyers")
 
 
 @pytest.mark.on_file  # A shop on PostgreSQL has no continuous backup.
@@ -295,12 +289,11 @@ async def test_purchase_and_standing_order_survive_restoring_an_older_file(
 ) -> None:
     home = network.nodes[2]
     context = home.node.context
-    ada, rita = await register(browser, home, check_layout)
+    ada, rita = await register(browser, home)
     await get_terms(browser, ada, network.nodes[:2])
     file = write_file(context, tmp_path)
 
-    upload = "sku,quantity\n" + "".join(f"FL-{n},20\n" for n in range(4)) + "BO-0,3\n"  # more than Rita may spend
-    await request_order(rita, home, upload, "€133.30", check_layout)
+    await request_order(rita, home)
     await ada.goto(rita.url)
     await press(ada, "Approve and order")
     await reload_until(ada, "accepted", 2)
@@ -321,6 +314,6 @@ async def test_purchase_and_standing_order_survive_restoring_an_older_file(
     ada, rita = [await sign_in(browser, home, email) for email in (ADA, RITA)]
     await expect(ada.get_by_role("link", name=ORDER_NUMBER).first).to_be_visible()
     await ada.get_by_role("link", name="Spend").click()
-    await expect(ada.get_by_role("heading", name="€133.30 in 2 orders")).to_be_visible()
+    await expect(ada.get_by_role("heading", name="€586.60 in 2 orders")).to_be_visible()
     await rita.goto(home.url + standing_path)
     await expect(rita.get_by_role("heading", name="Every week")).to_be_visible()

@@ -11,7 +11,7 @@ from urllib.parse import quote, urlsplit
 import pytest
 from playwright.async_api import Browser, expect
 
-from tests.browser.page_checks import check_page, check_translation, expand_details
+from tests.browser.page_checks import check_page, expand_details
 from tests.browser.setup_steps import Person, enter_details, finish_setup
 from tests.e2e.servers import MailServer
 from tests.support.photos import get_phone_photo
@@ -78,11 +78,11 @@ async def buy_loaf(buyer: Person, site: str) -> None:
 
 async def check_languages(person: Person, name: str) -> None:
     url = urlsplit(person.page.url)
-    for language, check in (("de", check_translation), ("fr", check_translation), ("en", check_page)):
+    for language in ("de", "fr", "en"):
         await person.open(f"http://{url.netloc}/language/{language}?to={quote(f'{url.path}?{url.query}')}")
         if name in ("profile", "sale"):
             await expand_details(person.page)
-        await check(person.page, f"first-day-{name}-{language}")
+        await check_page(person.page, f"first-day-{name}-{language}")
 
 
 async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:

@@ -8,7 +8,7 @@ import re
 import pytest
 from playwright.async_api import Browser, expect
 
-from tests.browser.page_checks import check_page, check_translation
+from tests.browser.page_checks import check_page
 from tests.browser.setup_steps import Person, enter_details, finish_setup
 from tests.e2e.servers import MailServer
 from tests.support.web_harness import wait_until
@@ -18,11 +18,11 @@ PASSWORD = "kiln walnut harbor violet"
 
 
 async def check_languages(person: Person, name: str) -> None:
-    for language, check in (("de", check_translation), ("fr", check_translation), ("en", check_page)):
+    for language in ("de", "fr", "en"):
         await person.page.request.get("/".join([*person.page.url.split("/")[:3], "language", language]))
         await person.page.reload()
         await expect(person.page.locator("html")).to_have_attribute("lang", language)
-        await check(person.page, f"neighbor-{name}-{language}")
+        await check_page(person.page, f"neighbor-{name}-{language}")
 
 
 async def invite(baker: Person, link: str, site: str, mail_port: int) -> str:

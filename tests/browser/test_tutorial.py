@@ -106,12 +106,12 @@ async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser
         )
         print(f"{stage}: {screens} screens and {fields} fields so far")
 
-    await enter_details(baker, links[0], "Mill Street Bakery", check_page)
+    await enter_details(baker, links[0], "Mill Street Bakery")
     await check_page(baker.page, "setup-coop")
     await baker.fill({"Name of the co-op": "Valley Traders", "Who is it for?": "fast"})
     await baker.capture("wizard")
     await baker.click("Create the co-op")
-    await finish_setup(baker, check_page)
+    await finish_setup(baker)
     report("First shop")
 
     await import_products(baker, "mill-and-bakery.csv")
@@ -122,7 +122,7 @@ async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser
     await enter_details(seller, links[1], "Hardware Store")
     await seller.fill({"Invitation link": await baker.page.get_by_label("Invitation link", exact=True).input_value()})
     await seller.click("Join the co-op")
-    await finish_setup(seller, check_page)
+    await finish_setup(seller)
     await import_products(seller, "hardware.csv")
     report("Shared co-op with products")
 

@@ -18,7 +18,7 @@ from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.node.runtime.registry import get_operation
 from coopnode.node.state.context import open_context
 from coopnode.shop.imports.runner import ImportOptions, run_import
-from tests.browser.page_checks import DESKTOP, PHONE, check_page, check_translation
+from tests.browser.page_checks import DESKTOP, PHONE, check_page
 from tests.support.web_harness import LocalCoop, MemberNode, OffsetClock, running_node
 
 WANTED = (
@@ -134,14 +134,13 @@ async def test_shopping_list_finds_the_lock(page: Page, site: str) -> None:
     [("en", "The minutes are"), ("de", "Das Protokoll hält"), ("fr", "Le procès-verbal consigne")],
 )
 async def test_pages_in_each_language(browser: Browser, site: str, language: str, explanation: str) -> None:
-    check = check_page if language == "en" else check_translation
     page = await browser.new_page(locale=language)
     await page.goto(f"{site}/?q=bolt&attributes=Thread:M6")
-    await check(page, f"weekly-results-{language}")
+    await check_page(page, f"weekly-results-{language}")
     await page.locator(f"{CARDS} a").first.click()
     await expect(page.locator("form.add")).to_be_visible()
     await expect(page.locator("main")).not_to_contain_text("GTIN", use_inner_text=True)
     for path in ("about", "minutes", "votes"):
         await page.goto(f"{site}/{path}")
         await expect(page.locator("main")).to_contain_text(explanation)
-    await check(page, f"weekly-votes-{language}")
+    await check_page(page, f"weekly-votes-{language}")

@@ -25,16 +25,18 @@ def get_names(shops: list[ShopProcess]) -> list[str]:
     return [shop.home.name for shop in shops]
 
 
-def test_nodes_converge_after_partition_on_lossy_links(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
-    shops = start_proxied_shops(*"abcdef")
+def test_ten_nodes_converge_after_partition_on_lossy_links(
+    network: ProxyNetwork, start_proxied_shops: ShopFactory
+) -> None:
+    shops = start_proxied_shops(*"abcdefghij")
     create_coop(shops)
     proposal = shops[0].rpc("vote.propose", title="Open on Sundays?", window_ms=3_600_000)["id"]
     for shop in shops:
         wait_until(lambda shop=shop: get_proposal_state(shop, proposal) == "open", "the vote to be open")  # type: ignore[misc]
     wait_for_sync(shops)
     network.conditions = LOSSY_LINK
-    left = shops[:3]
-    right = shops[3:]
+    left = shops[:5]
+    right = shops[5:]
     network.partition(get_names(left), get_names(right), PartitionMode.REFUSE)
     for side in (left, right):
         for shop in side:
@@ -42,17 +44,17 @@ def test_nodes_converge_after_partition_on_lossy_links(network: ProxyNetwork, st
             shop.rpc("vote.cast", proposal=proposal, choice="yes" if side is left else "no")
     # Each side makes progress without seeing the other.
     for shop in shops:
-        own = [3, 0] if shop in left else [0, 3]
+        own = [5, 0] if shop in left else [0, 5]
         wait_until(lambda shop=shop, own=own: count_votes(shop, proposal) == own, "the ballots of this side")  # type: ignore[misc]
-        wait_until(lambda shop=shop: count_search_results(shop, "first") == 3, "the listings of this side")  # type: ignore[misc]
+        wait_until(lambda shop=shop: count_search_results(shop, "first") == 5, "the listings of this side")  # type: ignore[misc]
     add_listing(left[0], "second")
     add_listing(right[0], "second")
     network.heal()
     wait_for_sync(shops)
     for shop in shops:
-        assert count_votes(shop, proposal) == [3, 3]
+        assert count_votes(shop, proposal) == [5, 5]
         wait_until(
-            lambda shop=shop: (count_search_results(shop, "first"), count_search_results(shop, "second")) == (6, 2),  # type: ignore[misc]
+            lambda shop=shop: (count_search_results(shop, "first"), count_search_results(shop, "second")) == (10, 2),  # type: ignore[misc]
             "all listings",
         )
     assert network.stalls > 0
@@ -72,7 +74,7 @@ def test_two_unreachable_nodes_sync_through_third(network: ProxyNetwork, start_p
 
 def test_nodes_behind_nat_participate_in_large_coop(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
     """With more than twelve members there is no full mesh. Three of them refuse inbound connections."""
-    all_names = [f"shop{number}" for number in range(13)]
+    all_names = [f"shop{number}" for number in range(14)]
     shops = start_proxied_shops(*all_names)
     hidden = shops[-3:]
     network.block_inbound(get_names(hidden))

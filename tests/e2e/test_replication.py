@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -26,22 +25,22 @@ pytestmark = pytest.mark.e2e
 StartShop = Callable[[str], ShopProcess]
 
 
-def test_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path: Path) -> None:
-    shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
+def test_five_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path: Path) -> None:
+    shops = [start_shop(name) for name in ("ash", "birch", "cedar", "elm", "fir")]
     create_coop_with_cli(shops)
     for number, shop in enumerate(shops):
         stock = write_stock_csv(tmp_path / f"{number}.csv", 20 + number)
         shop.cli("stock", "import", str(stock))
     shops[0].cli("stock", "set", "S000003", "12")
 
-    roots = wait_for_same_roots(shops, 3)
-    assert len(set(roots.values())) == 3
+    roots = wait_for_same_roots(shops, 5)
+    assert len(set(roots.values())) == 5
 
     # A node that sells none of these products still serves their price, stock and age.
-    buyer = shops[2]
+    buyer = shops[4]
     seller = shops[0].get_status()["member"]
     wait_until(
-        lambda: buyer.get("/api/v1/listings?q=oak")["total"] == sum(range(20, 23)), "everything to be searchable"
+        lambda: buyer.get("/api/v1/listings?q=oak")["total"] == sum(range(20, 25)), "everything to be searchable"
     )
     listing = buyer.get(f"/api/v1/listings/{seller}/S000003")
     assert (listing["title"], listing["price"]["text"]) == ("Article 3 of oak", "1.50 EUR")
@@ -52,33 +51,38 @@ def test_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path: Path
     proposal = shops[1].cli_json("vote", "propose", "Open on Sundays?", "--closes", "10m")["id"]
     for shop in shops:
         wait_until(lambda shop=shop: get_proposal_state(shop, proposal) == "open", "the vote to be open")  # type: ignore[misc]
-    for shop, choice in zip(shops, ("yes", "abstain", "no"), strict=True):
+    for shop, choice in zip(shops, ("yes", "yes", "no", "abstain", "yes"), strict=True):
         shop.cli("vote", "cast", proposal, choice)
     shops[2].cli("vote", "cast", proposal, "yes")  # Replaces the earlier ballot.
     wait_until(lambda: "has been received" in shops[2].cli("vote", "show", proposal), "the tellers to confirm")
-
-    def has_all_ballots(shop: ShopProcess) -> bool:
-        tally = shop.rpc("vote.show", proposal=proposal)["tally"]
-        return count_yes_no(tally) == [2, 0] and tally["voters"] == 3
-
     for shop in shops:
-        wait_until(partial(has_all_ballots, shop), "the tallies to match")
-        tally = shop.cli_json("vote", "show", proposal)["tally"]
-        assert (count_yes_no(tally), tally["voters"], tally["abstentions"], tally["eligible"]) == ([2, 0], 3, 1, 3)
-
-    # Peers serve a seller's listings while the seller is off.
-    shops[0].stop()
-    assert buyer.get("/api/v1/listings?q=article+oak")["total"] == sum(range(20, 23))
-    listing = buyer.get(f"/api/v1/listings/{seller}/S000007")
-    assert listing["title"] == "Article 7 of oak"
-    assert listing["age_s"] >= 0
-    assert listing["as_of_ms"] > 0
-    for shop in shops[1:]:
+        tally = wait_until(
+            lambda shop=shop: (
+                count_yes_no(current := shop.cli_json("vote", "show", proposal)["tally"]) == [4, 0] and current
+            ),  # type: ignore[misc]
+            "the tallies to match",
+        )
+        assert (tally["voters"], tally["abstentions"], tally["eligible"]) == (5, 1, 5)
+    for shop in shops:
         shop.stop()
 
 
+def test_offline_sellers_listings_are_served_by_peers(start_shop: StartShop, tmp_path: Path) -> None:
+    shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
+    create_coop_with_cli(shops)
+    shops[2].cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
+    seller = shops[2].get_status()["member"]
+    wait_until(lambda: seller in shops[0].get_state_roots(), "the catalog to arrive")
+    shops[2].stop()
+    wait_until(lambda: shops[0].get("/api/v1/listings?q=oak")["total"] == 30, "the listings to be searchable")
+    listing = shops[0].get(f"/api/v1/listings/{seller}/S000007")
+    assert listing["title"] == "Article 7 of oak"
+    assert listing["age_s"] >= 0
+    assert listing["as_of_ms"] > 0
+
+
 def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> None:
-    shops = [start_shop(name) for name in ("ash", "birch")]
+    shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
     create_coop_with_cli(shops)
     victim = shops[1]
     stock = write_stock_csv(tmp_path / "large.csv", 30_000)

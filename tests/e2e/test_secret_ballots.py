@@ -1,4 +1,4 @@
-"""A secret fee vote and a secret election on five node processes, with one trustee killed and one lying."""
+"""A secret fee vote and a secret election on seven node processes, with one trustee killed and one lying."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from tests.support.belenios import assert_belenios_accepts
 from tests.support.secret_coop import start_teller_coop, wait_for_state
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
-NAMES = ("anna", "bert", "carl", "fred", "gina")
+NAMES = ("anna", "bert", "carl", "dora", "emil", "fred", "gina")
 
 
 @pytest.fixture
 def shops(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[ShopProcess]]:
-    """Yield five tellers. Fred deals a false share in numeric polls and decrypts falsely in approval polls."""
+    """Yield seven tellers. Fred deals a false share in numeric polls and decrypts falsely in approval polls."""
     nodes = [ShopProcess.create(tmp_path, name) for name in NAMES]
     monkeypatch.setenv(lying_trustee.LIES_VARIABLE, "number:deal,approval:decrypt")
-    nodes[3].module = lying_trustee.__name__
+    nodes[5].module = lying_trustee.__name__
     try:
         start_teller_coop(nodes)
         yield nodes
@@ -37,20 +37,20 @@ def test_secret_votes_survive_a_killed_and_a_lying_trustee(shops: list[ShopProce
     candidates = ("--candidate", "anna", "--candidate", "bert")
     election = anna.cli_json("vote", "propose", "Our board", "--elect", "board", *candidates, *options)["id"]
     secrecy = wait_for_state(shops, fee, "open")["secrecy"]
-    assert (secrecy["threshold"], secrecy["trustees"]) == (3, [name for name in NAMES if name != "fred"])
+    assert (secrecy["threshold"], secrecy["trustees"]) == (4, [name for name in NAMES if name != "fred"])
     secrecy = wait_for_state(shops, election, "open")["secrecy"]
-    assert (secrecy["threshold"], secrecy["trustees"]) == (3, list(NAMES))
+    assert (secrecy["threshold"], secrecy["trustees"]) == (4, list(NAMES))
 
     gina.kill()
-    survivors = shops[:4]
-    fees = (10, 45, 100, "abstain")
-    approvals: tuple[object, ...] = ([0], [0, 1], [], "abstain")
+    survivors = shops[:6]
+    fees = (10, 30, 45, 60, 100, "abstain")
+    approvals: tuple[object, ...] = ([0], [0], [0, 1], [0], [], "abstain")
     for shop, fee_bp, approved in zip(survivors, fees, approvals, strict=True):
         shop.rpc("vote.cast", proposal=fee, choice=fee_bp)
         shop.rpc("vote.cast", proposal=election, choice=approved)
     assert wait_for_state(survivors, fee, "enacted")["tally"]["chosen"] == [45]
     view = wait_for_state(survivors, election, "enacted")
-    assert (view["tally"]["chosen"], view["tally"]["rounds"][0][3], view["ballots"]) == (["anna"], [2, 1], [])
+    assert (view["tally"]["chosen"], view["tally"]["rounds"][0][3], view["ballots"]) == (["anna"], [4, 1], [])
     assert "fred sent a false message and is excluded" in " ".join(anna.cli("minutes").split())
 
     # Gina has none of the ballots or decryptions, so her node fetches them for the export and the audit.
