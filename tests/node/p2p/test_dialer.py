@@ -375,7 +375,11 @@ async def test_isolated_node_of_large_coop_dials_more_members_while_attempts_fai
     net: InMemoryCoop, canary_server: CanaryServer
 ) -> None:
     names = [f"member{number}" for number in range(FULL_MESH_MEMBERS)]
-    net.create_coop("anna", *names)
+    net.create_coop("anna")
+    for name in names:
+        net.create_member(name)
+        net.join(name, net.create_invitation("anna"))
+        net.offline.add(name)  # Only anna's view matters, and syncing every pair takes minutes on PostgreSQL.
     harness = DialerHarness(net)
     for name in names:
         harness.dns[f"{name}.example"] = ["127.0.0.1"]
