@@ -13,11 +13,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.node.governance.minutes import BATCH_SIZE, replay_certificate
+from coopnode.node.governance.minutes import replay_certificate
 from coopnode.node.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
 from coopnode.node.state import local_coop_state
 from coopnode.node.state.consensus.trustees import TrusteeBoard, verify_counted_ballots
-from coopnode.node.state.context import NodeContext
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -75,9 +74,8 @@ class AuditReport:
         return "; ".join(parts) + "."
 
 
-def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
-    """Verify the chain from genesis to the latest block. Raises NodeError if the node has no co-op."""
-    coop = context.require_coop()
+def audit_chain(tx: Transaction, coop: LocalCoopView) -> AuditReport:
+    """Verify the chain from genesis to the latest block of *coop*, which must have been committed before *tx* began."""
     report = AuditReport()
     bundle = tx.blocks.get_genesis()
     assert bundle is not None, "a node with a co-op has a genesis"
@@ -88,12 +86,11 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
         return report
     # Include keys that signed a block but were only recorded in a later one.
     current = current.with_identities({**current.identities, **local_coop_state.load_identities(tx, current)})
-    while certificates := tx.blocks.list_after(current.state.slot, BATCH_SIZE):
-        for data in certificates:
-            after = _verify_certificate(tx, coop, current, data, report)
-            if after is None:
-                return report
-            current = local_coop_state.add_later_key_changes(tx, current, after)
+    while current.state.slot < coop.state.slot and (certificates := tx.blocks.list_after(current.state.slot, 1)):
+        after = _verify_certificate(tx, coop, current, certificates[0], report)
+        if after is None:
+            return report
+        current = local_coop_state.add_later_key_changes(tx, current, after)
     if current.state.state_hash != coop.state.state_hash:
         detail = "the chain leads to a different state than the one this node uses: restart the node"
         report.faults.append(AuditFault(current.state.slot, "state_mismatch", detail))

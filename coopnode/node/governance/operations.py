@@ -239,7 +239,7 @@ def verify_minutes(
     tx: Transaction, context: NodeContext, request: rpc_schemas.VerifyMinutes
 ) -> rpc_schemas.MinutesVerification:
     """Verify all blocks behind the minutes, including signatures and tallies."""
-    return audit.audit_chain(tx, context).to_result()
+    return audit.audit_chain(tx, context.require_coop()).to_result()
 
 
 def get_spending_cover(

@@ -209,13 +209,15 @@ class ControlOperations:
         from coopnode.node.governance import audit
 
         node = self._node
-        report = await node.read(audit.audit_chain, node.context)
+        # Only on the writer thread does the view in memory always match the stored blocks.
+        coop = await node.write(lambda _tx: node.context.require_coop())
+        report = await node.read(audit.audit_chain, coop)
         for _, poll_id, root in report.unverified:
             await fetch_ballots(node, node.forwarder, poll_id, root)
         for poll_id, message_ids in report.missing_messages.items():
             await fetch_trustee_messages(node, node.forwarder, poll_id, message_ids)
         if report.unverified or report.missing_messages:
-            report = await node.read(audit.audit_chain, node.context)
+            report = await node.read(audit.audit_chain, coop)
         return report.to_result()
 
     async def _reload_settings(self, request: rpc_schemas.ReloadSettings) -> rpc_schemas.ReloadedSettings:

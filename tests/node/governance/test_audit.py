@@ -33,7 +33,7 @@ def three_members(net: InMemoryCoop) -> InMemoryCoop:
 
 def run_audit(net: InMemoryCoop, name: str = "anna") -> AuditReport:
     context = net[name].context
-    return context.database.read(audit.audit_chain, context)
+    return context.database.read(audit.audit_chain, context.require_coop())
 
 
 def corrupt_row(net: InMemoryCoop, name: str, table: str, where: str) -> None:
@@ -133,3 +133,19 @@ def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> No
     coop = context.require_coop()
     context.ingest.coop = structs.replace(coop, state=replace(coop.state, elected=(context.member_id,)))
     assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]
+
+
+def test_lost_last_block_is_reported(three_members: InMemoryCoop) -> None:
+    run_poll(three_members, YES)
+    with closing(sqlite3.connect(three_members["anna"].context.data_dir.database)) as db, db:
+        db.execute("DELETE FROM blocks WHERE slot = (SELECT max(slot) FROM blocks)")
+    assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]
+
+
+def test_blocks_that_arrive_as_the_audit_starts_are_no_fault(three_members: InMemoryCoop) -> None:
+    run_poll(three_members, YES)
+    context = three_members["anna"].context
+    coop = context.require_coop()
+    run_poll(three_members, YES)
+    report = context.database.read(audit.audit_chain, coop)
+    assert (report.last_slot, report.recounted, report.faults) == (coop.state.slot, 1, [])

@@ -492,7 +492,7 @@ def test_nodes_start_and_newcomers_join_after_a_further_key_change(
     for name in ("anna", "bert", "finn"):
         net.stop(name)
         assert net.start(name).context.require_state().slot == slot
-        assert net[name].context.database.read(audit_chain, net[name].context).faults == []
+        assert net[name].context.database.read(audit_chain, net[name].context.require_coop()).faults == []
 
 
 def test_owner_is_told_that_the_old_sheet_works_until_its_replacement_is_recorded(

@@ -84,11 +84,11 @@ def test_new_member_recounts_with_fetched_ballots(net: InMemoryCoop, spoil: Any,
     net.offline = set()
     sync_all(net)
     emil = net["emil"]
-    report = emil.context.database.read(audit.audit_chain, emil.context)
+    report = emil.context.database.read(audit.audit_chain, emil.context.require_coop())
     ((_, poll_id, root),) = report.unverified
     fetcher: Any = FakeBallotFetcher(emil, net["anna"], spoil)
     assert asyncio.run(fetch_ballots(cast(PeerHost, fetcher), cast(QueryForwarder, fetcher), poll_id, root)) is is_kept
-    report = emil.context.database.read(audit.audit_chain, emil.context)
+    report = emil.context.database.read(audit.audit_chain, emil.context.require_coop())
     assert (report.recounted, len(report.unverified), report.faults) == ((1, 0, []) if is_kept else (0, 1, []))
 
 
