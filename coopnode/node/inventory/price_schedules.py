@@ -113,7 +113,7 @@ def drop_ended(periods: Iterable[PricePeriod], now_ms: int) -> tuple[PricePeriod
 
 def get_basis(price: Mapping[str, Any]) -> tuple[object, ...]:
     """Return the currency, tax basis and base quantity of a price. Only prices with the same basis are comparable."""
-    return price["currency"], *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())
+    return price.get("currency"), *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())
 
 
 def get_size(listing: Mapping[str, Any]) -> tuple[object, ...]:

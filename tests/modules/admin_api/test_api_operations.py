@@ -401,6 +401,22 @@ async def test_quantity_prices_outlast_a_sale_and_never_exceed_the_price(market:
         assert await sell_ten("tiers") == 7_000
 
 
+async def test_product_on_sale_is_refused_without_a_currency(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.json("POST /sale-prices", {"sku": "salt", "price": "0.80"})
+        before = await shop.json("GET /products/salt")
+        for method, body in (
+            ("PUT", {"title": "Salt", "price_minor": 120}),
+            ("PATCH", {"currency": None}),
+            ("PATCH", {"price_minor": 120, "currency": None}),
+        ):
+            refused = await shop.call(f"{method} /products/salt", body)
+            assert (refused.status, "currency" in refused.text) == (400, True), body
+        assert await shop.json("GET /products/salt") == before
+        await shop.json("POST /sale-prices", {"sku": "salt"})
+        assert (await shop.json("GET /products/salt"))["listing"]["price_minor"] == 100
+
+
 async def test_new_order_takes_every_field_of_the_form(market: OrderEnvironment) -> None:
     elsewhere = {"idempotency_key", "prices", "separate_lines"}  # in a header, and in the items
     assert set(CreateOrder.__struct_fields__) - set(schemas.NewOrderInput.__struct_fields__) == elsewhere
