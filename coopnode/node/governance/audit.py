@@ -86,7 +86,10 @@ def audit_chain(tx: Transaction, coop: LocalCoopView) -> AuditReport:
         return report
     # Include keys that signed a block but were only recorded in a later one.
     current = current.with_identities({**current.identities, **local_coop_state.load_identities(tx, current)})
-    while current.state.slot < coop.state.slot and (certificates := tx.blocks.list_after(current.state.slot, 1)):
+    while current.state.slot < coop.state.slot:
+        certificates = tx.blocks.list_after(current.state.slot, 1)
+        if not certificates:
+            break
         after = _verify_certificate(tx, coop, current, certificates[0], report)
         if after is None:
             return report

@@ -137,8 +137,9 @@ def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> No
 
 def test_lost_last_block_is_reported(three_members: InMemoryCoop) -> None:
     run_poll(three_members, YES)
-    with closing(sqlite3.connect(three_members["anna"].context.data_dir.database)) as db, db:
-        db.execute("DELETE FROM blocks WHERE slot = (SELECT max(slot) FROM blocks)")
+    context = three_members["anna"].context
+    last_slot = context.require_state().slot
+    context.database.write(lambda tx: tx.connection.execute("DELETE FROM blocks WHERE slot = ?", (last_slot,)))
     assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]
 
 
