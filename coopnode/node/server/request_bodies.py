@@ -34,6 +34,8 @@ _SMALL_CHUNK_BYTES = 256
 FORM_CHARSETS = frozenset({"utf-8", "utf8", "us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"})
 """Some other codecs, such as Punycode, take quadratic time or produce lone surrogates."""
 _CHUNK_BYTES = 128 * 1024
+_FIRST_CHUNK_BYTES = 4 * 1024
+"""Most parts are short, and the multipart reader copies two chunks back when it finds the end of one."""
 _MAX_INLINE_BYTES = 8 * 1024
 """Larger forms are parsed in a thread."""
 
@@ -76,6 +78,26 @@ class _BodyStream:
         self._size_bytes = self._chunk_count = self.line_count = 0
 
     async def read(self, size: int) -> bytes:
+        await self._fill(size)
+        data = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return data
+
+    async def readline(self, **_options: object) -> bytes:
+        await self._fill(MAX_PART_HEADER_BYTES)
+        line, end, _ = self._buffer[:MAX_PART_HEADER_BYTES].partition(b"\n")
+        self.line_count += 1
+        if self.line_count > MAX_PART_HEADER_LINES or len(line) == MAX_PART_HEADER_BYTES:
+            raise ValueError("too many or too long lines before a part")
+        return await self.read(len(line) + len(end))
+
+    def unread_data(self, data: bytes) -> None:
+        self._buffer[:0] = data
+
+    def at_eof(self) -> bool:
+        return not self._buffer and self._source.at_eof()
+
+    async def _fill(self, size: int) -> None:
         while len(self._buffer) < size and not self._source.at_eof():
             data, is_chunk_end = await self._source.readchunk()
             self._buffer += data
@@ -84,23 +106,6 @@ class _BodyStream:
             _check_size(self._size_bytes, self._max_bytes)
             if self._chunk_count > MAX_SMALL_CHUNKS + self._size_bytes // _SMALL_CHUNK_BYTES:
                 raise ValueError("too many HTTP chunks")
-        data = bytes(self._buffer[:size])
-        del self._buffer[:size]
-        return data
-
-    async def readline(self, **_options: object) -> bytes:
-        line, end, rest = (await self.read(MAX_PART_HEADER_BYTES)).partition(b"\n")
-        self.unread_data(rest)
-        self.line_count += 1
-        if self.line_count > MAX_PART_HEADER_LINES or len(line) == MAX_PART_HEADER_BYTES:
-            raise ValueError("too many or too long lines before a part")
-        return line + end
-
-    def unread_data(self, data: bytes) -> None:
-        self._buffer[:0] = data
-
-    def at_eof(self) -> bool:
-        return not self._buffer and self._source.at_eof()
 
 
 class MultipartBody:
@@ -110,6 +115,7 @@ class MultipartBody:
         self._stream = _BodyStream(request, max_bytes)
         self._remaining_parts = max_parts
         self._part: BodyPartReader | None = None
+        self._chunk_bytes = _FIRST_CHUNK_BYTES
         with _reject_malformed_body():
             self._reader = MultipartReader(request.headers, cast("StreamReader", self._stream))
 
@@ -127,12 +133,17 @@ class MultipartBody:
             if part is not None:
                 _ = part.name, part.filename  # parsed on first use, which can fail
         self._part = part
+        self._chunk_bytes = _FIRST_CHUNK_BYTES
         return part
 
     async def read_chunk(self) -> bytes:
         """Return more of the current part's content, or b"" at its end."""
+        if self._part is None:
+            return b""
         with _reject_malformed_body():
-            return b"" if self._part is None else await self._part.read_chunk(_CHUNK_BYTES)
+            chunk = await self._part.read_chunk(self._chunk_bytes)
+        self._chunk_bytes = min(2 * self._chunk_bytes, _CHUNK_BYTES)
+        return chunk
 
     async def read_part(self, max_bytes: int) -> bytes:
         """Return the rest of the current part's content."""

@@ -9,18 +9,22 @@ from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
 
+import aiohttp
 import pytest
+from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import get_modules
 from coopnode.common.text import parse_json
 from coopnode.modules.bank.csv_reader import CsvLayout
 from coopnode.modules.bank.reader import read_statements
+from coopnode.node.server import request_bodies
 from coopnode.shop.cart import quick_order
 from coopnode.shop.imports.formats.readers.xml_reader import XmlRecord, open_xml
 from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, HttpInput, nest_in_mime
+from tests.modules.feeds.harness import serve_http
 from tests.support.web_harness import LocalCoop, running_node
 
 ATTRIBUTES = b"".join(b' a%d=""' % number for number in range(90_000))
@@ -79,6 +83,47 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
             ]
             await asyncio.to_thread(HostileClient(shop.url, report).send_all, odd_requests)
             assert report.statuses == {417: 1, 200: 1}
+
+
+async def read_parts(contents: list[bytes]) -> list[bytes]:
+    """Upload *contents* as the parts of one body, and return what a handler reads from it."""
+    parts = []
+
+    async def handle(request: web.Request) -> web.Response:
+        body = request_bodies.MultipartBody(request, 2**22)
+        while await body.next_part():
+            parts.append(await body.read_part(2**22))
+        return web.Response()
+
+    upload = HttpInput("POST", "", content_type=MULTIPART, files=tuple(("file", content) for content in contents))
+    async with (
+        serve_http(handle) as url,
+        aiohttp.ClientSession(headers={"Content-Type": MULTIPART}) as client,
+        client.post(url, data=io.BytesIO(upload.encode_body())) as response,
+    ):
+        assert response.status == 200
+    return parts
+
+
+@pytest.mark.parametrize("chunk_end", [4_096, 8_192, 16_384, 32_768])
+async def test_parts_that_end_near_the_end_of_a_chunk_are_read_unchanged(chunk_end: int) -> None:
+    contents = [(b"\r\n--b" * chunk_end)[:size] for size in range(chunk_end - 12, chunk_end + 4)]
+    assert await read_parts(contents) == contents
+
+
+async def test_short_parts_do_not_copy_the_rest_of_the_body(monkeypatch: pytest.MonkeyPatch) -> None:
+    copied_sizes = []
+    unread_data = request_bodies._BodyStream.unread_data
+
+    def record_size(stream: request_bodies._BodyStream, data: bytes) -> None:
+        copied_sizes.append(len(data))
+        unread_data(stream, data)
+
+    monkeypatch.setattr(request_bodies._BodyStream, "unread_data", record_size)
+    contents = [b"a"] * 30 + [bytes(500_000)]
+    assert await read_parts(contents) == contents
+    assert len(copied_sizes) <= 2 * len(contents)
+    assert sum(copied_sizes) < 500_000
 
 
 def test_files_over_a_limit_are_refused(tmp_path: Path) -> None:
