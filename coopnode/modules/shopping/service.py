@@ -152,8 +152,7 @@ class ShoppingService(ModuleService[NodeRuntime]):
         await asyncio.gather(*(planner.close() for planner in (self._planner, *self._solvers)))
 
     async def _add_partner_listing(self, match: LineMatch) -> LineMatch:
-        line = recipe_lines.to_product_line(match.line)
-        readings = [line.code] if line.code else recipe_lines.list_readings(line)
+        readings = await asyncio.to_thread(_list_search_texts, match.line)
         for service in self.node.services if readings else ():
             for result in await service.search_external_listings(readings[0]):
                 if (await asyncio.to_thread(score_listing, readings, result.listing)).fits:
@@ -236,3 +235,9 @@ def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSe
         profile.get("address", ""),
         shipping_terms.offers_pickup(tx, member_id),
     )
+
+
+def _list_search_texts(line: ShoppingListLine) -> list[str]:
+    """Return what to ask partners for, the most literal text first. A long line takes too long for the event loop."""
+    line = recipe_lines.to_product_line(line)
+    return [line.code] if line.code else recipe_lines.list_readings(line)

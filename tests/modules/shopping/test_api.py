@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
+from coopnode.modules.shopping import recipe_lines
 from coopnode.modules.shopping import service as shopping
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
 from coopnode.modules.shopping.schemas import LinePreferenceInput, ListMatchRequest, TripPlanRequest
 from coopnode.modules.shopping.service import ShoppingService
@@ -46,6 +49,21 @@ async def test_list_matching(shop: RunningNode) -> None:
     again = ListMatchRequest(text="1 kg WHEAT flour", preferences={flour.key: LinePreferenceInput(only=(last,))})
     (line,) = (await shop.post(SHOPPING_LIST_MATCH, again)).lines
     assert [product.number for product in line.products if product.is_acceptable] == [last]
+
+
+async def test_missing_line_is_not_read_on_the_event_loop(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A stranger chooses the length of the line."""
+    threads = set()
+    list_readings = recipe_lines.list_readings
+
+    def record_thread(line: ShoppingListLine) -> list[str]:
+        threads.add(threading.current_thread())
+        return list_readings(line)
+
+    monkeypatch.setattr(recipe_lines, "list_readings", record_thread)
+    await shop.post(SHOPPING_LIST_MATCH, ListMatchRequest(text="printer toner", ask_partners=True))
+    assert threads
+    assert threading.current_thread() not in threads
 
 
 async def test_trip_planning(shop: RunningNode) -> None:
