@@ -73,6 +73,8 @@ _NUMERIC_PART = re.compile(r"[0-9](?:.*[0-9])?", re.DOTALL)
 _ZERO_FRACTION_SUFFIXES = frozenset({",-", ".-", ",–", ".–", ",—", ".—"})
 # Below Decimal's precision of 28 digits, so arithmetic never rounds.
 _MAX_DIGITS = 24
+_MAX_EXAMINED_CHARS = 1_000
+"""A stranger can fill a form's field with 250,000 characters, which are parsed on the event loop."""
 
 
 def currency_exponent(currency: str) -> int:
@@ -221,7 +223,7 @@ def parse_typed_quantity(text: str) -> int:
         separators += "."  # Forms fill in a point in every locale, but never trailing zeros.
     elif i18n.get_locale_tag() == i18n.ENGLISH:
         separators = ""  # Without a region, this may be a German shop, where "1.000" is a thousand.
-    return parse_quantity(text, decimal=separators if any(char in separators for char in text) else None)
+    return parse_quantity(text, decimal=separators if any(separator in text for separator in separators) else None)
 
 
 def parse_quantity_input(text: str) -> decimals.Quantity:
@@ -286,7 +288,7 @@ def parse_number(text: str, *, decimal: str | None = None) -> Decimal:
     number = number.removeprefix("+")
     if number[:1] in (".", ","):
         number = f"0{number}"
-    if not _NUMBER.fullmatch(number):
+    if len(number) > _MAX_EXAMINED_CHARS or not _NUMBER.fullmatch(number):
         raise ParseError("'{text}' is not a number", text=_excerpt(text))
     if sum(map(str.isdigit, number)) > _MAX_DIGITS:
         raise ParseError("'{text}' has too many digits", text=_excerpt(text))
@@ -407,5 +409,5 @@ def _scale_exactly(number: Decimal, places: int) -> int | None:
 
 def _excerpt(text: str) -> str:
     """Sanitize and truncate input for an error message."""
-    clean = " ".join(text.split())
+    clean = " ".join(text[:_MAX_EXAMINED_CHARS].split())
     return "".join(char for char in clean if char.isprintable())[:40]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import cProfile
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -224,3 +226,10 @@ def test_pence_are_a_price_only_in_pounds() -> None:
     assert parse_price("85p", "GBP") == 85
     with pytest.raises(ParseError):
         parse_price("85p", "EUR")
+
+
+@pytest.mark.parametrize("text", ["1 " * 125_000 + "!", "9" * 250_000], ids=["groups", "digits"])
+def test_long_text_is_refused_without_a_call_for_each_character(text: str) -> None:
+    with cProfile.Profile(builtins=False) as profile, pytest.raises(ParseError, match="is not a number"):
+        parse_typed_quantity(text)
+    assert sum(entry.callcount for entry in profile.getstats()) < 10_000
