@@ -673,7 +673,12 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     assert len(shared) > 100
     assert len(set(fetched) & shared) <= 2, "at most bert's own recently replaced items"
     nonce = anna.context.database.read(lambda tx: tx.meta.get("store_nonce"))
-    cursor = bert.context.database.read(lambda tx: tx.peers.get_cursor(anna.context.member_id))
+
+    def get_cursor() -> tuple[bytes, int] | None:
+        return bert.context.database.read(lambda tx: tx.peers.get_cursor(anna.context.member_id))
+
+    await wait_until(get_cursor, "until the cursor is saved, which follows the items")
+    cursor = get_cursor()
     assert cursor is not None
     assert cursor[0] == nonce
     assert cursor[1] <= anna.context.database.read(lambda tx: tx.gossip_items.get_last_seq())
