@@ -66,5 +66,10 @@ async def _run(directory: Path, url: str, config_file: Path, *options: str) -> t
         stderr=asyncio.subprocess.STDOUT,
         cwd=directory,
     )
-    output, _ = await process.communicate()
+    try:
+        output, _ = await process.communicate()
+    finally:
+        if process.returncode is None:  # Otherwise its open pipes would fail a later test after a timeout.
+            process.kill()
+            await process.communicate()
     return process.returncode or 0, output.decode()
