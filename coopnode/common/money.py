@@ -409,5 +409,5 @@ def _scale_exactly(number: Decimal, places: int) -> int | None:
 
 def _excerpt(text: str) -> str:
     """Sanitize and truncate input for an error message."""
-    clean = " ".join(text[:_MAX_EXAMINED_CHARS].split())
+    clean = " ".join(text.lstrip()[:_MAX_EXAMINED_CHARS].split())
     return "".join(char for char in clean if char.isprintable())[:40]
