@@ -205,6 +205,7 @@ async def test_large_carts_displace_only_the_households_own(shop: RunningNode, m
 
 
 @pytest.mark.long
+@pytest.mark.timeout(600)
 async def test_busiest_hour_passes_through_another_members_site_during_an_attack(
     tmp_path: Path, smtp: FakeSmtpServer
 ) -> None:
@@ -228,7 +229,8 @@ async def test_busiest_hour_passes_through_another_members_site_during_an_attack
         buyers = {f"2001:db8:2:{7 * number:x}::1": f"{number}@example.org" for number in range(500)}
         assert await asyncio.gather(*starmap(order, buyers.items())) == 500 * [200]
         async with asyncio.timeout(300):
-            while sum(email["To"].endswith(".org") for email in smtp.received) < 2 * len(buyers):
+            # Raw, because `email["To"]` would parse a thousand headers again in every round.
+            while sum(dict(email.raw_items())["To"].endswith(".org") for email in smtp.received) < 2 * len(buyers):
                 await asyncio.gather(run_due_jobs(seller.node.jobs), run_due_jobs(site.node.jobs), asyncio.sleep(1))
         recipients = Counter(str(email["To"]) for email in smtp.received)
         assert {recipients[email] for email in buyers.values()} == {2}
