@@ -15,7 +15,7 @@ from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from tests.e2e.namespaces import VirtualBridge, get_skip_reason
 from tests.e2e.network_checks import add_listing, assert_no_misbehavior, count_search_results
 from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place_order, wait_for_order_sync
-from tests.e2e.proposals import wait_for_proposal_state
+from tests.e2e.proposals import open_proposal, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, start_all, wait_for_sync, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
@@ -101,10 +101,9 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
 
     # A vote opens. The public node is not a quorum on its own, so every block needs a teller behind NAT.
     wait_until(lambda: ash.rpc("coop.tellers")["quorum"] >= 2, "the shops to be tellers")
-    proposal = dogwood.rpc("vote.propose", title="Deliver by bicycle?", window_ms=10_000)["id"]
-    wait_for_proposal_state(members, proposal, "open")
+    proposal = open_proposal(dogwood, members, title="Deliver by bicycle?")
     for shop in members:
-        shop.rpc("vote.cast", proposal=proposal, choice="no" if shop is ash else "yes")
+        shop.rpc("vote.cast", proposal=proposal, choice="no" if shop is ash else "yes", is_final=True)
 
     # Stock, and an order between the two.
     add_stock(cedar)

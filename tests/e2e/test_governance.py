@@ -8,10 +8,13 @@ import pytest
 
 from tests.e2e.conftest import ShopFactory
 from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
-from tests.e2e.proposals import open_proposal, pass_proposal, wait_for_proposal_state
+from tests.e2e.proposals import open_proposal, pass_proposal, policy_change, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
+
+SHORT_WINDOW_MS = 30_000
+"""For polls that must run their course. Eight ballots can take over ten seconds on a busy machine."""
 
 
 def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:
@@ -36,18 +39,18 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     # Median vote on the fee: with eight values, the lower median wins on every node.
     poll = open_proposal(shops[0], shops, method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
     for fee_bp, shop in enumerate(shops, 1):
-        shop.rpc("vote.cast", proposal=poll, choice=10 * fee_bp)
+        shop.rpc("vote.cast", proposal=poll, choice=10 * fee_bp, is_final=True)
     wait_for_proposal_state(shops, poll, "enacted")
     assert wait_for_same_state(shops)["policy"]["fee_bp"] == 40
 
     # Delay expulsions to leave time for an appeal.
-    rule = [0, 1_000, [0, 1], [3, 4], 15_000]
+    rule = [0, 1_000, [0, 1], [3, 4], 60_000]
     pass_proposal(shops, effect={"kind": "set_rule", "decision": "expulsion", "rule": rule})
     accused = shops[7]
     others = shops[:7]
-    expulsion = pass_proposal(others, effect={"kind": "expel", "member": ids["h"]})
+    expulsion = pass_proposal(others, window_ms=SHORT_WINDOW_MS, effect={"kind": "expel", "member": ids["h"]})
     wait_until(lambda: get_proposal_state(accused, expulsion) == "passed", "the accused to see the result")
-    appeal = open_proposal(accused, shops, effect={"kind": "appeal", "poll": expulsion})
+    appeal = open_proposal(accused, shops, window_ms=SHORT_WINDOW_MS, effect={"kind": "appeal", "poll": expulsion})
     for shop in others:
         shop.rpc("vote.cast", proposal=appeal, choice="yes")
     wait_for_proposal_state(shops, appeal, "enacted")
@@ -58,7 +61,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     teller_names = {entry["name"] for entry in tellers["tellers"]}
     crashed = [shop for shop in shops if shop.home.name in teller_names][-2:]
     survivors = [shop for shop in shops if shop not in crashed]
-    poll = open_proposal(survivors[0], survivors, effect={"kind": "set_parameter", "name": "fee_bp", "value": 90})
+    poll = open_proposal(survivors[0], survivors, window_ms=SHORT_WINDOW_MS, **policy_change("fee_bp", 90))
     for shop in crashed:
         shop.kill()
     for shop in survivors:

@@ -48,7 +48,7 @@ def test_lost_member_is_recovered_by_rekey_vote(
         assert "Stop it first" in result.stderr
         sale = lost.cli_json("order", "create", "1=1", "--paid", "--handed-over") if has_disk else None
         poll = others[0].cli_json(
-            "vote", "propose", "New key for Anna", "--rekey", recovery["claim"]["text"], "--closes", "5s"
+            "vote", "propose", "New key for Anna", "--rekey", recovery["claim"]["text"], "--closes", "15s"
         )["id"]
         for shop in others:
             wait_until(lambda shop=shop: get_proposal_state(shop, poll) == "open", f"the poll at {shop.home.name}")  # type: ignore[misc]

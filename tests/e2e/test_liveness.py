@@ -59,7 +59,7 @@ def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, re
     wait_until(lambda: {entry["status"] for entry in survivors[0].rpc("coop.roster")["members"]} == {"active"}, "votes")
     for shop in lost:
         shop.kill()
-    open_proposal(survivors[0], survivors, window_ms=3_600_000)
+    open_proposal(survivors[0], survivors)
 
 
 def test_five_outlive_two_members_who_go_silent_in_turn(start_shop: StartShop) -> None:
@@ -69,4 +69,4 @@ def test_five_outlive_two_members_who_go_silent_in_turn(start_shop: StartShop) -
     for _ in range(2):
         shops.pop().kill()
         wait_for_tellers(shops[0], *shops)
-    open_proposal(shops[0], shops, window_ms=3_600_000)
+    open_proposal(shops[0], shops)
