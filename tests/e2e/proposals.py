@@ -17,7 +17,7 @@ def wait_for_proposal_state(shops: list[ShopProcess], poll: str, *states: str) -
 
 def open_proposal(shop: ShopProcess, shops: list[ShopProcess], **draft: Any) -> str:
     """Submit a proposal and wait until it is open on all nodes."""
-    poll: str = shop.rpc("vote.propose", **_DEFAULT_DRAFT | draft)["id"]
+    poll: str = shop.rpc("vote.propose", **(_DEFAULT_DRAFT | draft))["id"]
     wait_for_proposal_state(shops, poll, "open")
     return poll
 
@@ -37,7 +37,7 @@ def pass_proposal(shops: list[ShopProcess], choice: Any = "yes", **draft: Any) -
 
 def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
     """Submit several proposals, have everyone vote for them, and wait until they are enacted."""
-    polls = [shops[0].rpc("vote.propose", **_DEFAULT_DRAFT | draft)["id"] for draft in drafts]
+    polls = [shops[0].rpc("vote.propose", **(_DEFAULT_DRAFT | draft))["id"] for draft in drafts]
     for poll, draft in zip(polls, drafts, strict=True):
         wait_for_proposal_state(shops, poll, "open")
         for shop in shops:

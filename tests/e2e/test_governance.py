@@ -11,7 +11,7 @@ from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
 from tests.e2e.proposals import open_proposal, pass_proposal, policy_change, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 SHORT_WINDOW_MS = 30_000
 """For polls that must run their course. Eight ballots can take over ten seconds on a busy machine."""

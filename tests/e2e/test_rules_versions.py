@@ -42,7 +42,7 @@ def wait_for_versions(shop: ShopProcess, **expected: int) -> None:
 def pass_change(shop: ShopProcess, change: str) -> None:
     poll = shop.cli_json("vote", "propose", "Change", "--set", change, "--closes", "12s")["id"]
     wait_until(lambda: get_proposal_state(shop, poll) == "open", "the poll to open")
-    shop.rpc("vote.cast", proposal=poll, choice="yes")  # On a busy machine, a command may start too late.
+    shop.cli("vote", "cast", poll, "yes")
 
 
 def wait_for_alert(shop: ShopProcess, code: str) -> None:
